@@ -3,172 +3,145 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>
-/// A new copy of the upstream that takes a data directory's place in one step, when it is complete. Until then it lies in a directory beside it, with a mark
-/// inside by which a later try recognises and removes what an earlier one left.
-/// </summary>
-internal sealed class BaseBackup
+/// <summary>A new copy of the upstream. The node's old files stay as they are until it is complete: <see cref="CopyPlace"/> says where it lies meanwhile, <see cref="CopySwap"/> puts it in place.</summary>
+internal sealed class BaseBackup(string dataDirectory, UpstreamLink link, RejoinTools tools, OsAccount? owner, TimeProvider time)
 {
-    private const string MarkFile = "pgcluster.clone";
-    private const UnixFileMode PrivateFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-
-    private readonly string _dataDirectory;
-    private readonly UpstreamLink _link;
-    private readonly RejoinTools _tools;
-    private readonly OsAccount? _owner;
-    private readonly TimeProvider _time;
-    private readonly string _work;
-
-    internal BaseBackup(string dataDirectory, UpstreamLink link, RejoinTools tools, OsAccount? owner, TimeProvider time)
-    {
-        _dataDirectory = DataDirectoryProcesses.RealPath(dataDirectory);
-        _link = link;
-        _tools = tools;
-        _owner = owner;
-        _time = time;
-        _work = WorkOf(_dataDirectory);
-    }
+    private readonly CopyPlace _data = CopyPlace.OfData(dataDirectory);
+    private List<CopyPlace> _places = [];
 
     /// <summary>Keeps the WAL between the backup and the first streaming.</summary>
-    private string[] Slot => _link.Upstream.Slot is { Length: > 0 } slot ? ["--slot=" + slot] : [];
+    private string[] Slot => link.Upstream.Slot is { Length: > 0 } slot ? ["--slot=" + slot] : [];
 
-    private string Clone => Path.Combine(_work, "data");
+    /// <summary>Where the node's own configuration lies while it is copied.</summary>
+    internal static string OwnFiles(CopyPlace data) => Path.Combine(data.Work, "own");
 
-    private string Old => Path.Combine(_work, "old");
+    /// <summary>Removes what was replaced and not kept, and whatever earlier tries left.</summary>
+    internal static void RemoveLeftovers(IEnumerable<CopyPlace> places)
+    {
+        foreach (var work in places.Select(place => place.Work).Where(Directory.Exists))
+        {
+            Directory.Delete(work, recursive: true);
+        }
+    }
 
-    /// <summary>Copies the upstream beside the data directory, with the node's own configuration.</summary>
-    /// <returns>The complete clone, still outside.</returns>
+    /// <summary>Copies the upstream, with the node's own configuration.</summary>
+    /// <returns>The data directory of the complete copy, which is not in place yet.</returns>
     internal async Task<string> CopyAsync(CancellationToken cancellationToken)
     {
-        Refuse(CopyObstacle.OfDirectory(_dataDirectory));
-        await _tools.EndLeftoversAsync(cancellationToken).ConfigureAwait(false);
-        if (!Directory.Exists(_dataDirectory) && Directory.Exists(Old))
+        var tablespaces = await link.ReadTablespacesAsync(cancellationToken).ConfigureAwait(false);
+        _places = CopyPlace.Find(dataDirectory, tablespaces);
+        if (CopyObstacle.Of(_places) is { } obstacle)
         {
-            Directory.Move(Old, _dataDirectory);
+            throw new PgClusterException(Reason.PreflightFailed, $"The node cannot be copied anew from {link.Upstream.Name}: {obstacle}.");
         }
 
-        RemoveLeftovers();
-        Refuse(await _link.ReadCopyObstacleAsync(cancellationToken).ConfigureAwait(false));
-        PrivateDirectory.Create(_work, _owner);
+        await tools.EndLeftoversAsync(cancellationToken).ConfigureAwait(false);
+        RemoveLeftovers(_places);
         try
         {
+            _places.ForEach(place => PrivateDirectory.Create(place.Work, owner));
+
             // Before the copy: whatever is wrong with one of these files costs no copy then.
             var own = SaveOwnFiles();
-            var (source, environment) = _link.ReplicationArguments("pgcluster-clone");
-            await _tools.RunAsync(
-                "pg_basebackup", ["--pgdata=" + Clone, "--dbname=" + source, "--wal-method=stream", "--checkpoint=fast", "--no-password", .. Slot],
+            var (source, environment) = link.ReplicationArguments("pgcluster-clone");
+            await tools.RunAsync(
+                "pg_basebackup", [.. _places.Select(ArgumentOf), "--dbname=" + source, "--wal-method=stream", "--checkpoint=fast", "--no-password", .. Slot],
                 environment, cancellationToken).ConfigureAwait(false);
             if (own is not null)
             {
-                NodeFiles.Restore(own, Clone, _owner);
+                NodeFiles.Restore(own, _data.Copy, owner);
             }
 
-            DurableFile.Write(Path.Combine(Clone, MarkFile), "", PrivateFile, _owner);
-            return Clone;
+            // A disk that is mounted as pg_wal needs no link.
+            Relink(_data.Copy, place => place.Location == Path.Combine(_data.Location, place.Link) ? null : place.Location);
+            return _data.Copy;
         }
         catch
         {
             // A disk that is full of half a clone helps nobody.
-            RemoveLeftovers();
+            RemoveLeftovers(_places);
             throw;
+        }
+
+        string ArgumentOf(CopyPlace place) => place.IsTablespace
+            ? $"--tablespace-mapping={Escape(tablespaces.Single(theirs => theirs.Link == place.Link).Location)}={Escape(place.Copy)}"
+            : (place.Link == CopyPlace.Wal ? "--waldir=" : "--pgdata=") + place.Copy;
+
+        static string Escape(string path) => path.Replace("=", "\\=", StringComparison.Ordinal);
+    }
+
+    /// <summary>Puts the copy in place. Returns where the old data directory is kept; null when it is only kept until <see cref="RemoveLeftovers"/>.</summary>
+    internal string? Swap(bool keepOld)
+    {
+        var kept = keepOld && Directory.Exists(_data.Location) ? NameForOld() : null;
+        foreach (var place in _places.Where(place => place.Stays))
+        {
+            PrivateDirectory.Create(OldOf(place), owner);
+        }
+
+        if (_data.Stays && !OperatingSystem.IsWindows())
+        {
+            // A new file system is open to everybody, and PostgreSQL does not start so.
+            File.SetUnixFileMode(_data.Location, File.GetUnixFileMode(_data.Copy));
+        }
+
+        new CopySwap(_data, owner).Run([.. _places.SelectMany(place => place.Out(OldOf(place))), .. Enumerable.Reverse(_places).SelectMany(place => place.In())]);
+        new RewindWork(dataDirectory).Remove();
+        if (kept is null)
+        {
+            return null;
+        }
+
+        // Whoever starts the old server to look at it must not write into the files of the new one.
+        Relink(OldOf(_data), OldOf);
+        return OldOf(_data);
+
+        string OldOf(CopyPlace place) => kept is null ? place.Old : place.Named(kept);
+    }
+
+    private void Relink(string directory, Func<CopyPlace, string?> targetOf)
+    {
+        foreach (var (path, target) in _places.Skip(1).Select(place => (Path: Path.Combine(directory, place.Link), Target: targetOf(place))).Where(one => Directory.Exists(Path.GetDirectoryName(one.Path))))
+        {
+            File.Delete(path);
+            if (target is not null)
+            {
+                Directory.CreateSymbolicLink(path, target);
+                owner?.Own(path);
+            }
+
+            DurableFile.SyncParent(path);
         }
     }
 
     /// <summary>Where the node's own configuration lies meanwhile; null when it has none.</summary>
     private string? SaveOwnFiles()
     {
-        var rewind = new RewindWork(_dataDirectory);
+        var rewind = new RewindWork(dataDirectory);
         if (rewind.Phase != RewindPhase.None)
         {
             // The data directory may have the configuration of another node by now.
             return rewind.OwnFiles;
         }
 
-        if (!Directory.Exists(_dataDirectory) || NodeFiles.Find(_dataDirectory) is not { Count: > 0 } own)
+        if (!Directory.Exists(_data.Location) || NodeFiles.Find(_data.Location) is not { Count: > 0 } own)
         {
             return null;
         }
 
-        var saved = Path.Combine(_work, "own");
-        NodeFiles.Copy(_dataDirectory, own, saved, _owner);
-        return saved;
+        NodeFiles.Copy(_data.Location, own, OwnFiles(_data), owner);
+        return OwnFiles(_data);
     }
-
-    /// <summary>Puts the clone in the data directory's place. Returns where the old one is kept; null when it is only kept until <see cref="Finish"/>.</summary>
-    internal string? Swap(bool keepOld)
-    {
-        string? kept = null;
-        if (!Directory.Exists(_dataDirectory))
-        {
-            Directory.Move(Clone, _dataDirectory);
-        }
-        else
-        {
-            var clone = Clone;
-            if (keepOld)
-            {
-                // It gets the name that the old one will have: changing places is then the last thing that can go wrong.
-                kept = NameForOld();
-                Directory.Move(Clone, kept);
-                clone = kept;
-            }
-
-            if (!Posix.Exchange(clone, _dataDirectory))
-            {
-                // Not every file system can: the old one first goes where the next try would find it.
-                Directory.Move(_dataDirectory, Old);
-                Directory.Move(clone, _dataDirectory);
-                if (kept is not null)
-                {
-                    Directory.Move(Old, kept);
-                }
-            }
-        }
-
-        Posix.SyncDirectory(Path.GetDirectoryName(_dataDirectory)!);
-        new RewindWork(_dataDirectory).Remove();
-        DurableFile.Delete(Path.Combine(_dataDirectory, MarkFile));
-        return kept;
-    }
-
-    /// <summary>Removes the old data directory, unless it was kept, and whatever earlier tries left.</summary>
-    internal void Finish() => RemoveLeftovers();
-
-    internal static void RemoveLeftovers(string dataDirectory)
-    {
-        if (Directory.Exists(WorkOf(dataDirectory)))
-        {
-            Directory.Delete(WorkOf(dataDirectory), recursive: true);
-        }
-
-        foreach (var stale in Directory.GetDirectories(Path.GetDirectoryName(dataDirectory)!, Path.GetFileName(dataDirectory) + ".before-*")
-            .Where(directory => File.Exists(Path.Combine(directory, MarkFile))))
-        {
-            Directory.Delete(stale, recursive: true);
-        }
-    }
-
-    private void RemoveLeftovers() => RemoveLeftovers(_dataDirectory);
-
-    private static string WorkOf(string dataDirectory) => dataDirectory + ".pgcluster-clone";
 
     private string NameForOld()
     {
-        var name = $"{_dataDirectory}.before-{_time.GetUtcNow().ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture)}";
+        var name = $"before-{time.GetUtcNow().ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture)}";
         var free = name;
-        for (var i = 2; Directory.Exists(free); i++)
+        for (var i = 2; _places.Exists(place => Directory.Exists(place.Named(free))); i++)
         {
             free = string.Create(CultureInfo.InvariantCulture, $"{name}-{i}");
         }
 
         return free;
-    }
-
-    private void Refuse(string? obstacle)
-    {
-        if (obstacle is not null)
-        {
-            throw new PgClusterException(Reason.PreflightFailed, $"The node cannot be copied anew from {_link.Upstream.Name}: {obstacle}.");
-        }
     }
 }

@@ -1,28 +1,46 @@
+using PgCluster.Adapters.Process;
+
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>
-/// Why a node cannot be copied anew by its agent. A copy is made beside the data directory and takes its place by a rename, so all that belongs to the server has to lie in there. Asked before anything
-/// is stopped, and said by every look at a server.
-/// </summary>
+/// <summary>Why a node cannot be copied anew by its agent; null for nothing. Asked before anything is stopped.</summary>
 internal static class CopyObstacle
 {
-    /// <summary>Names the tablespaces of a server; null for none.</summary>
-    internal const string TablespacesSql = "SELECT string_agg(spcname, ', ' ORDER BY spcname) FROM pg_tablespace WHERE spcname NOT IN ('pg_default', 'pg_global')";
+    internal const string Unreadable = "the server cannot read lost+found in its data directory, at which pg_basebackup and pg_rewind fail: give that directory to the server's user";
 
-    /// <summary>What stands against a copy to this data directory; null for nothing.</summary>
-    internal static string? OfDirectory(string dataDirectory)
+    /// <summary>What a node knows by itself, against a copy to it or from it.</summary>
+    internal static string? OfNode(string dataDirectory)
     {
-        var directory = DataDirectoryProcesses.RealPath(dataDirectory);
-        return MountPoints.FindMissing(directory) is { } missing
-            ? $"the file system of '{missing}' is not mounted, and a copy would lie below it: mount it"
-            : MountPoints.Contains(directory)
-            ? $"its data directory '{directory}' is a mount point, and a copy takes its place by a rename: move the data one directory below the mount point, or copy it by hand"
-            : new FileInfo(Path.Combine(directory, "pg_wal")).LinkTarget is { } wal
-                ? $"its pg_wal is a link to '{wal}', and a copy would bring the WAL back to the data's disk: copy it by hand with pg_basebackup --waldir"
-                : null;
+        var lost = Path.Combine(dataDirectory, CopyPlace.LostAndFound);
+        return Directory.Exists(lost) && OsAccount.OwnerOf(lost) != OsAccount.OwnerOf(dataDirectory) ? Unreadable : Of(CopyPlace.Find(dataDirectory));
     }
 
-    /// <summary>What stands against a copy of a server with these tablespaces; null for nothing.</summary>
-    internal static string? OfTablespaces(string? names) => names is null ? null
-        : $"there are tablespaces ({names}), whose directories lie outside of the data directory: copy it by hand with pg_basebackup --tablespace-mapping";
+    /// <summary>What stands against a copy to these places, of which the data directory is the first.</summary>
+    internal static string? Of(IReadOnlyList<CopyPlace> places) => places
+        .Select(place => MountPoints.FindMissing(place.Location) is { } missing ? $"the file system of '{missing}' is not mounted, and a copy would lie below it: mount it"
+            : place.Link.Length == 0 ? OfData(place.Location)
+            : OfLinked(place, places[0].Location))
+        .FirstOrDefault(obstacle => obstacle is not null);
+
+    private static string? OfData(string data) => MountPoints.Within(data).FirstOrDefault(point => point is not ("" or CopyPlace.Wal)) is { } point
+        ? $"'{point}' in its data directory is a mount point: mount it outside of '{data}'"
+        : null;
+
+    private static string? OfLinked(CopyPlace place, string data)
+    {
+        var link = Path.Combine(data, place.Link);
+        var what = $"the directory of {(place.IsTablespace ? "a tablespace" : "its WAL")}, '{place.Location}',";
+        return place.Location != link && place.Location.StartsWith(data + "/", StringComparison.Ordinal) ? $"{what} lies inside the data directory: move it out, and let {place.Link} lead there"
+            : !Directory.Exists(place.Location) ? $"{what} is missing: make it, for the server's user"
+            : OsAccount.OwnerOf(place.Location) != ServersUser(data) ? $"{what} belongs to another user: give it to the server's"
+            : !Path.Exists(link) && Directory.EnumerateDirectories(place.Location, "PG_*").Any() ? $"{what} has files of a server, and nothing shows that they are this node's: empty it if they are"
+            : OtherUser(place, data) is { } other ? $"{what} is also that of the server in '{other}': let {place.Link} lead to an empty directory of this node's own"
+            : null;
+    }
+
+    private static uint? ServersUser(string data) => !OsAccount.IsRoot ? OsAccount.CurrentUserId
+        : new[] { data, Path.GetDirectoryName(data) }.FirstOrDefault(Directory.Exists) is { } directory ? OsAccount.OwnerOf(directory) : null;
+
+    /// <summary>A standby on its primary's host replays CREATE TABLESPACE into the primary's own directory.</summary>
+    private static string? OtherUser(CopyPlace place, string data) =>
+        DataDirectoryProcesses.InUse().FirstOrDefault(other => Posix.IsSameFile(Path.Combine(other, place.Link), place.Location) && !Posix.IsSameFile(other, data));
 }

@@ -50,6 +50,10 @@ public static class DataDirectoryProcesses
         }
     }
 
+    /// <summary>The data directories of all servers of this host that run and may be looked at.</summary>
+    internal static IEnumerable<string> InUse() => ProcessStat.AllPids().Where(pid => ProcessStat.Read(pid) is { Command: "postgres" or "postmaster" })
+        .Select(ProcessStat.ReadWorkingDirectory).OfType<string>().Distinct(StringComparer.Ordinal);
+
     private static bool WorksIn(int pid, string dataDirectory) =>
         ProcessStat.ReadWorkingDirectory(pid) is { } directory && directory == RealPath(dataDirectory);
 

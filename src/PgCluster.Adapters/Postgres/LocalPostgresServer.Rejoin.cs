@@ -14,6 +14,9 @@ public sealed partial class LocalPostgresServer
     internal const string SealedConnectionFile = "pgcluster.primary_conninfo";
 
     private static readonly TimeSpan StreamingPoll = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan BetweenLooksAtDisks = TimeSpan.FromSeconds(10);
+
+    private (ProcessIdentity Postmaster, long At, string? Text) _copyObstacle;
 
     /// <inheritdoc/>
     public async Task<SealedStandby> SealAsync(TimeSpan replayBudget, CancellationToken cancellationToken)
@@ -94,6 +97,10 @@ public sealed partial class LocalPostgresServer
         return await ReachAsync(upstream, async () =>
         {
             var from = await link.ReadAsync(cancellationToken).ConfigureAwait(false);
+
+            // Half a swap says nothing of where the node's files lie: the copy asks again when it has taken that back.
+            node = Swap().IsCutShort ? node
+                : node with { CopyObstacle = CopyObstacle.Of(CopyPlace.Find(_options.DataDirectory, await link.ReadTablespacesAsync(cancellationToken).ConfigureAwait(false))) };
             return new RejoinSituation(
                 node.NextWal < from.OldestWal ? node with { NextWal = await FindNextWalAsync(node, cancellationToken).ConfigureAwait(false) } : node, from);
         }).ConfigureAwait(false);
@@ -138,14 +145,14 @@ public sealed partial class LocalPostgresServer
     {
         ArgumentNullException.ThrowIfNull(upstream);
         var began = _time.GetTimestamp();
-        BaseBackup backup;
         string? kept;
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
             await RefuseRunning_NeedsGateAsync("cloned", cancellationToken).ConfigureAwait(false);
+            Swap().TakeBack();
             var link = await LinkAsync(upstream, cancellationToken).ConfigureAwait(false);
-            backup = new BaseBackup(_options.DataDirectory, link, Tools(), Owner, _time);
+            var backup = new BaseBackup(_options.DataDirectory, link, Tools(), Owner, _time);
 
             // A node that has no configuration of its own gets the upstream's, which says where the upstream listens.
             var hasOwn = FindConfigFile().Length > 0 || (Directory.Exists(_options.DataDirectory) && NodeFiles.Find(_options.DataDirectory).Count > 0);
@@ -158,6 +165,10 @@ public sealed partial class LocalPostgresServer
             DurableFile.Write(Path.Combine(clone, StandbySignal), "", PrivateFile, Owner);
             kept = backup.Swap(keepOld);
         }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw Unavailable("cannot put its new copy in place", e);
+        }
         finally
         {
             _gate.Release();
@@ -169,7 +180,7 @@ public sealed partial class LocalPostgresServer
             await Task.Delay(StreamingPoll, _time, cancellationToken).ConfigureAwait(false);
         }
 
-        backup.Finish();
+        BaseBackup.RemoveLeftovers(CopyPlace.Find(_options.DataDirectory));
         PostgresLog.Cloned(_logger, _options.NodeName, upstream.Name, kept ?? "", ElapsedMs(began));
         return new RejoinResult(true, kept);
     }
@@ -186,7 +197,7 @@ public sealed partial class LocalPostgresServer
             }
 
             await Tools().EndLeftoversAsync(cancellationToken).ConfigureAwait(false);
-            BaseBackup.RemoveLeftovers(DataDirectoryProcesses.RealPath(_options.DataDirectory));
+            BaseBackup.RemoveLeftovers(CopyPlace.Find(_options.DataDirectory));
             New().RemoveLeftovers();
         }
         finally
@@ -252,7 +263,7 @@ public sealed partial class LocalPostgresServer
     {
         if (!File.Exists(Path.Combine(_options.DataDirectory, "global", "pg_control")))
         {
-            return new RejoinNode { HasData = false, CopyObstacle = CopyObstacle.OfDirectory(_options.DataDirectory) };
+            return new RejoinNode { HasData = false };
         }
 
         var control = await ControlData.ReadAsync(_options.DataDirectory, FindBinDirectory(), Owner, _time, cancellationToken).ConfigureAwait(false);
@@ -266,7 +277,6 @@ public sealed partial class LocalPostgresServer
             Checkpoint = control.Control.CheckpointLsn,
             CanBeRewound = control.CanBeRewound,
             HalfRewound = new RewindWork(_options.DataDirectory).Phase != RewindPhase.None,
-            CopyObstacle = CopyObstacle.OfDirectory(_options.DataDirectory),
         };
         if (status is { State: NodeState.Running or NodeState.NotStreaming, Timeline: > 0 })
         {
@@ -303,12 +313,34 @@ public sealed partial class LocalPostgresServer
 
     private async Task<UpstreamLink> LinkAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        // A rewind that was cut short may have left another node's configuration in the data directory.
+        // A rewind that was cut short may have left another node's configuration in the data directory, a swap none at all.
         var work = new RewindWork(_options.DataDirectory);
-        var path = Path.Combine(work.Phase == RewindPhase.None ? _options.DataDirectory : work.OwnFiles, PostgresAutoConf.FileName);
+        var own = work.Phase != RewindPhase.None ? work.OwnFiles : Swap().IsCutShort ? BaseBackup.OwnFiles(CopyPlace.OfData(_options.DataDirectory)) : _options.DataDirectory;
+        var path = Path.Combine(own, PostgresAutoConf.FileName);
         var conf = PostgresAutoConf.Parse(File.Exists(path) ? await File.ReadAllTextAsync(path, cancellationToken).ConfigureAwait(false) : "");
         return new UpstreamLink(_options, upstream, BuildConnectionInfo(ExistingConnectionInfo(conf), upstream));
     }
+
+    /// <summary>For every probe, which has to be cheap and must not fail by it.</summary>
+    private string? KnownCopyObstacle(ProcessIdentity postmaster)
+    {
+        if (_copyObstacle.Postmaster != postmaster || _time.GetElapsedTime(_copyObstacle.At) > BetweenLooksAtDisks)
+        {
+            (_copyObstacle.Postmaster, _copyObstacle.At) = (postmaster, _time.GetTimestamp());
+            try
+            {
+                _copyObstacle.Text = CopyObstacle.OfNode(_options.DataDirectory);
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                _copyObstacle.Text = e.Message;
+            }
+        }
+
+        return _copyObstacle.Text;
+    }
+
+    private CopySwap Swap() => new(CopyPlace.OfData(_options.DataDirectory), Owner);
 
     private RejoinTools Tools() => new(_options.NodeName, _options.DataDirectory, FindBinDirectory(), Owner, _time);
 

@@ -80,12 +80,12 @@ public sealed partial class LocalPostgresServer : IPostgresServer
                 status = ProbeQuery.WithUnreplayed(status, json!, _unreplayed, cancellationToken);
             }
 
-            status = status with
+            return status with
             {
+                CopyObstacle = KnownCopyObstacle(postmaster),
                 OtherCollations = await _collations.ReadAsync(
                     postmaster.Pid, PostgresBinaries.ReadMajor(_options.DataDirectory) ?? 0, sql => _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken)).ConfigureAwait(false),
             };
-            return CopyObstacle.OfDirectory(_options.DataDirectory) is { } obstacle ? status with { CopyObstacle = obstacle } : status;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -575,7 +575,8 @@ public sealed partial class LocalPostgresServer : IPostgresServer
     {
         try
         {
-            return !Directory.Exists(_options.DataDirectory) || !Directory.EnumerateFileSystemEntries(_options.DataDirectory).Any()
+            return Swap().IsCutShort ? status with { Data = DataDirectoryState.Empty, Evidence = "a new copy was being put in place when its agent ended, and has to be made again" }
+                : !Directory.Exists(_options.DataDirectory) || !CopyPlace.Content(_options.DataDirectory).Any()
                 ? status with { Data = DataDirectoryState.Empty, Evidence = $"there is no server yet: the data directory {_options.DataDirectory} is {(Directory.Exists(_options.DataDirectory) ? "empty" : "missing")}" }
                 : File.Exists(InData(Path.Combine("global", "pg_control"))) ? status
                 : status with { Data = DataDirectoryState.Other, Evidence = $"the data directory {_options.DataDirectory} is not empty, and what is in it is no database cluster" };

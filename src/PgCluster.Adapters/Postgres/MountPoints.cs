@@ -8,6 +8,13 @@ internal static class MountPoints
     /// <summary>True when a directory is the root of a file system; false as well where that cannot be found out.</summary>
     internal static bool Contains(string path) => Mounted().Contains(Escape(path));
 
+    /// <summary>The mount points in a directory, relative to it; the directory itself is the empty one.</summary>
+    internal static List<string> Within(string directory)
+    {
+        var prefix = Escape(directory) + "/";
+        return [.. Mounted().Select(point => point + "/").Where(point => point.StartsWith(prefix, StringComparison.Ordinal)).Select(point => point[prefix.Length..].TrimEnd('/'))];
+    }
+
     /// <summary>The file system that a path is to be on and that is not mounted yet: what is written there would lie below it. Null when there is none.</summary>
     /// <param name="path">The path.</param>
     /// <param name="plan">What is mounted at each boot.</param>

@@ -40,7 +40,6 @@ internal static class ProbeQuery
             'replication', json_object_agg(name, setting) FILTER (WHERE name IN ('wal_level', 'hot_standby_feedback', 'sync_replication_slots', 'synchronized_standby_slots')),
             'pending', json_agg(json_build_object('name', name, 'value', setting) ORDER BY name) FILTER (WHERE pending_restart))
             FROM pg_settings),
-          'tablespaces', ({CopyObstacle.TablespacesSql}),
           'archiving', CASE WHEN current_setting('archive_mode') <> 'off' THEN (SELECT json_build_object(
             'waiting', (SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'),
             'failing', coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false)) FROM pg_stat_archiver) END
@@ -107,7 +106,6 @@ internal static class ProbeQuery
                 s => s.Name, s => long.Parse(s.Value.GetString()!, CultureInfo.InvariantCulture), StringComparer.Ordinal),
             ReplicationSettings = settings.GetProperty("replication").EnumerateObject().ToDictionary(s => s.Name, s => s.Value.GetString()!, StringComparer.Ordinal),
             PendingSettings = [.. Rows(settings, "pending").Select(s => new PendingSetting(s.GetProperty("name").GetString()!, s.GetProperty("value").GetString() ?? "", null))],
-            CopyObstacle = CopyObstacle.OfTablespaces(root.GetProperty("tablespaces").GetString()),
             ArchiveBacklog = archiving?.GetProperty("waiting").GetInt32() ?? 0,
             ArchiverFailing = archiving?.GetProperty("failing").GetBoolean() ?? false,
         };

@@ -111,18 +111,31 @@ internal sealed class UpstreamLink
         }
     }
 
-    /// <summary>See <see cref="CopyObstacle.OfTablespaces"/>.</summary>
-    internal async Task<string?> ReadCopyObstacleAsync(CancellationToken cancellationToken)
+    /// <summary>Its tablespaces that lie outside of its data directory.</summary>
+    internal async Task<IReadOnlyList<CopyPlace>> ReadTablespacesAsync(CancellationToken cancellationToken)
     {
+        const string Sql = "SELECT string_agg(oid || ' ' || pg_tablespace_location(oid), chr(1)) FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%'";
         var connection = await OpenAsync(cancellationToken).ConfigureAwait(false);
         await using (connection.ConfigureAwait(false))
         {
-            return await ReadCopyObstacleAsync(connection, cancellationToken).ConfigureAwait(false);
+            var rows = (await PostgresConnection.ScalarAsync(connection, Sql, cancellationToken).ConfigureAwait(false))?.Split('\u0001') ?? [];
+            return [.. rows.Select(row => row.Split(' ', 2)).Select(row => new CopyPlace(Path.TrimEndingDirectorySeparator(row[1]), Path.Combine(CopyPlace.Tablespaces, row[0])))];
         }
     }
 
-    private static async Task<string?> ReadCopyObstacleAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
-        CopyObstacle.OfTablespaces(await PostgresConnection.ScalarAsync(connection, CopyObstacle.TablespacesSql, cancellationToken).ConfigureAwait(false));
+    private async Task<string?> ReadCopyObstacleAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await PostgresConnection.ScalarAsync(connection, $"SELECT pg_ls_dir('{CopyPlace.LostAndFound}', true, false)", cancellationToken).ConfigureAwait(false);
+            return null;
+        }
+        catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
+        {
+            // A role that may not ask gets the same code.
+            return e.MessageText.Contains(CopyPlace.LostAndFound, StringComparison.Ordinal) ? $"on {Upstream.Name} {CopyObstacle.Unreadable}" : null;
+        }
+    }
 
     /// <summary>PostgreSQL removes segments by their number, whatever their timeline.</summary>
     private static async Task<Lsn?> ReadOldestWalAsync(NpgsqlConnection connection, CancellationToken cancellationToken)

@@ -119,6 +119,16 @@ internal static partial class Posix
     /// <summary>Removes a System V shared memory segment. False when it is gone or somebody else's.</summary>
     internal static bool RemoveSharedMemory(int id) => SharedMemoryControl(id, RemoveIdentifier, 0) == 0;
 
+    /// <summary>Whether two paths lead to one file or directory; false where one cannot be looked at.</summary>
+    internal static bool IsSameFile(string one, string other)
+    {
+        // In struct statx the inode stands at 32, the device at 136.
+        const uint Inode = 0x100;
+        Span<byte> first = stackalloc byte[256], second = stackalloc byte[256];
+        return Statx(CurrentDirectory, one, 0, Inode, ref first[0]) == 0 && Statx(CurrentDirectory, other, 0, Inode, ref second[0]) == 0
+            && first[32..40].SequenceEqual(second[32..40]) && first[136..144].SequenceEqual(second[136..144]);
+    }
+
     [LibraryImport("libc", EntryPoint = "syscall", SetLastError = true)]
     private static partial long Syscall(long number, long first, long second, long third, long fourth);
 

@@ -310,7 +310,7 @@ public static class Checkup
         foreach (var obstacle in fixedInPlace)
         {
             yield return new("CanBeCopied", CheckStatus.Warning, $"no agent can make a new copy for {string.Join(", ", obstacle)}: {obstacle.Key}",
-                "a node that neither follows nor can be rewound waits for a person then; docs/operations.md has the steps");
+                "a node that neither follows nor can be rewound waits for a person until that is done");
         }
 
         if (answering.Length > 0 && fixedInPlace.Count == 0)

@@ -45,7 +45,7 @@ internal sealed class NodeRejoin
             return;
         }
 
-        // It serves reads as it is: where it cannot be copied (tablespaces, a mount point, a full disk) it is not stopped for that again and again.
+        // It serves reads as it is: where it cannot be copied (a full disk) it is not stopped for that again and again.
         var serves = plan.Method == RejoinMethod.Clone && situation.Server.State == NodeState.NotStreaming;
         if (serves && _copyFailedAt != 0 && _node.Time.GetElapsedTime(_copyFailedAt) < BetweenCopies)
         {

@@ -108,12 +108,10 @@ public sealed class RejoinCrashTests : IAsyncDisposable
         await _lab["pg02"].StopAsync(ShutdownMode.Fast, Token);
         var data = _lab.Options("pg02").DataDirectory;
 
-        // Died while copying, with the copying still under way; a kept one, and one that was about to be given that name.
+        // Died while copying, with the copying still under way; and a kept one.
         Directory.CreateDirectory(data + ".pgcluster-clone/data/base");
         await File.WriteAllTextAsync(data + ".pgcluster-clone/data/PG_VERSION", "15", Token);
         Directory.CreateDirectory(data + ".before-1");
-        Directory.CreateDirectory(data + ".before-2");
-        await File.WriteAllTextAsync(data + ".before-2/pgcluster.clone", "", Token);
         using var orphan = Process.Start(new ProcessStartInfo("sleep", ["600"]) { Environment = { ["PGCLUSTER_REJOIN"] = data } })!;
 
         await _lab["pg02"].CloneAsync(_lab.Address("pg01"), false, null, Token);

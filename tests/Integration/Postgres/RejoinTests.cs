@@ -193,29 +193,11 @@ public sealed class RejoinTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_clone_refuses_tablespaces_a_mount_point_and_a_server_that_runs()
+    public async Task A_clone_refuses_a_server_that_runs()
     {
         await _lab.StartAsync("", "pg01", "pg02");
         Assert.Equal(
             Reason.PostgresUnavailable,
             (await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg02"].CloneAsync(_lab.Address("pg01"), false, null, Token))).Reason);
-        var place = Path.Combine(_lab.Root, "space");
-        Directory.CreateDirectory(place);
-        PostgresLab.Account?.Own(place);
-        await _lab.QueryAsync("pg01", $"CREATE TABLESPACE elsewhere LOCATION '{place}'");
-        var asked = new RejoinOptions { CloneAnyway = true };
-        var plan = RejoinPolicy.Decide(await _lab["pg02"].InspectAsync(_lab.Address("pg01"), Token), asked);
-        Assert.Equal((RejoinMethod.Impossible, true), (plan.Method, plan.Why.Contains("tablespaces (elsewhere)", StringComparison.Ordinal)));
-        Assert.Contains("tablespaces (elsewhere)", (await _lab["pg01"].ProbeAsync(Token)).CopyObstacle, StringComparison.Ordinal);
-        await _lab["pg02"].KillAsync(Token);
-        var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg02"].CloneAsync(_lab.Address("pg01"), false, null, Token));
-        Assert.Equal(Reason.PreflightFailed, refused.Reason);
-        Assert.Contains("tablespaces (elsewhere)", refused.Message, StringComparison.Ordinal);
-        var wal = Path.Combine(_lab.Options("pg02").DataDirectory, "pg_wal");
-        Directory.Move(wal, wal + "-elsewhere");
-        Directory.CreateSymbolicLink(wal, wal + "-elsewhere");
-        Assert.Contains("pg_wal is a link", RejoinPolicy.Decide(await _lab["pg02"].InspectAsync(_lab.Address("pg01"), Token), asked).Why, StringComparison.Ordinal);
-        Assert.True(MountPoints.Contains("/proc"));
-        Assert.False(MountPoints.Contains(_lab.Root));
     }
 }

@@ -14,14 +14,14 @@ public sealed class ProbeQueryTests
                       {"name": "pg03", "state": "backup", "sync": "async", "sent": null, "flush": null, "replay": null}],
          "slots": [{"name": "feed", "logical": true, "active": false, "restart": "1/1000028", "synced": true}], "settings": {"slot_keep": -1,
            "limits": {"max_connections": "100", "max_wal_senders": "10"}, "replication": {"wal_level": "logical"}, "pending": [{"name": "max_connections", "value": "100"}, {"name": "shared_buffers", "value": "16384"}]},
-         "tablespaces": "fast", "archiving": {"waiting": 3, "failing": true}}
+         "archiving": {"waiting": 3, "failing": true}}
         """;
 
     private const string Standby = """
         {"recovery": true, "version": "16.2", "system": "1", "walfile": null, "written": null, "timeline": 2,
          "received": "0/3000060", "replayed": "0/3000000", "replay_age": 1.25, "paused": true, "apply_delay": 5000,
          "upstream_slot": "pgcluster_pg02", "sync_names": "", "receiver": {"status": "streaming", "timeline": 3, "host": "10.0.0.1", "port": 5433},
-         "standbys": null, "slots": null, "settings": {"slot_keep": 1024, "limits": {}, "replication": {}, "pending": null}, "tablespaces": null, "archiving": null}
+         "standbys": null, "slots": null, "settings": {"slot_keep": 1024, "limits": {}, "replication": {}, "pending": null}, "archiving": null}
         """;
 
     [Fact]
@@ -42,7 +42,6 @@ public sealed class ProbeQueryTests
         Assert.Equal([("max_connections", 100L), ("max_wal_senders", 10L)], status.HotStandbyLimits.Select(l => (l.Key, l.Value)));
         Assert.Equal([new PendingSetting("max_connections", "100", null), new PendingSetting("shared_buffers", "16384", null)], status.PendingSettings);
         Assert.Equal((3, true), (status.ArchiveBacklog, status.ArchiverFailing));
-        Assert.Contains("tablespaces (fast)", status.CopyObstacle, StringComparison.Ordinal);
         Assert.Null(status.ReplayLagSeconds);
         Assert.Null(status.ReplayLsn);
     }
