@@ -1,6 +1,6 @@
 namespace PgCluster;
 
-/// <summary>A restart of a pooler in which a new process took the connections of the old one over (PgBouncer's own option -R); before it is run, what it would find.</summary>
+/// <summary>A restart of a pooler under its clients; before it is run, what it would find.</summary>
 public sealed record PoolerRestart
 {
     /// <summary>The cluster's name.</summary>
@@ -11,6 +11,9 @@ public sealed record PoolerRestart
 
     /// <summary>The file that is started: the one the old process was started from, as it lies there now.</summary>
     public string Program { get; init; } = "";
+
+    /// <summary>False: the new process takes the connections over (-R). True, from PgBouncer 1.26 on: clients leave for the other processes on its port first.</summary>
+    public bool Rolling { get; init; }
 
     /// <summary>Id of the process before.</summary>
     public int OldPid { get; init; }
@@ -36,7 +39,7 @@ public sealed record PoolerRestart
     /// <summary>Those of <see cref="Servers"/> that the new process has.</summary>
     public int ServersKept { get; init; }
 
-    /// <summary>Clients before whose connection PgBouncer does not hand over: it is under TLS, or in the middle of a transaction on a connection to a server that is.</summary>
+    /// <summary>Clients before whose connection PgBouncer does not hand over: it is under TLS, or in the middle of a transaction on a connection to a server that is. Of a rolling restart: those that did not leave in time.</summary>
     public int Dropped { get; init; }
 
     /// <summary>Clients before that had named prepared statements, which PgBouncer (1.21 or later) does not hand over: their next use of one fails.</summary>

@@ -20,7 +20,7 @@ namespace PgCluster.Adapters.PgBouncer;
 /// <param name="user">A user of its admin_users.</param>
 /// <param name="password">The user's password; may be empty.</param>
 /// <param name="time">Clock of waits and budgets.</param>
-public sealed class PgBouncerRestart(string cluster, string pooler, PgBouncerAddress address, string user, string password, TimeProvider time)
+public sealed partial class PgBouncerRestart(string cluster, string pooler, PgBouncerAddress address, string user, string password, TimeProvider time)
 {
     /// <summary>Marks the new process, in its environment.</summary>
     internal const string Marker = "PGCLUSTER_SUCCESSOR";
@@ -43,11 +43,16 @@ public sealed class PgBouncerRestart(string cluster, string pooler, PgBouncerAdd
     /// </exception>
     public async Task<PoolerRestart> PlanAsync(bool mayDrop, CancellationToken cancellationToken)
     {
+        if (_rolling is { Done.IsCompleted: false })
+        {
+            return _rolling.Plan;
+        }
+
         var console = await OpenAsync(cancellationToken).ConfigureAwait(false);
         await using var disposal = console.ConfigureAwait(false);
-        await RefuseWithoutTakeoverAsync(console, cancellationToken).ConfigureAwait(false);
-        var (look, process) = await FindAsync(console, mayDrop, cancellationToken).ConfigureAwait(false);
-        return Describe(look, process);
+        var takesOver = await HasTakeoverAsync(console, cancellationToken).ConfigureAwait(false);
+        var (look, process) = await (takesOver ? FindAsync(console, mayDrop, cancellationToken) : FindRollingAsync(console, cancellationToken)).ConfigureAwait(false);
+        return takesOver ? Describe(look, process) : DescribeRolling(look, process);
     }
 
     /// <summary>Waits until nobody waits for a connection to a server, at most a few seconds: who does would be dropped.</summary>
@@ -56,7 +61,6 @@ public sealed class PgBouncerRestart(string cluster, string pooler, PgBouncerAdd
     {
         var console = await OpenAsync(cancellationToken).ConfigureAwait(false);
         await using var disposal = console.ConfigureAwait(false);
-        await RefuseWithoutTakeoverAsync(console, cancellationToken).ConfigureAwait(false);
         var began = time.GetTimestamp();
         while ((await FindAsync(console, mayDrop, cancellationToken).ConfigureAwait(false)).Look is { Waiting: > 0 } busy)
         {
@@ -81,21 +85,25 @@ public sealed class PgBouncerRestart(string cluster, string pooler, PgBouncerAdd
         await using var disposal = console.ConfigureAwait(false);
         var (before, old) = await FindAsync(console, mayDrop, budget.Token).ConfigureAwait(false);
         var mark = Guid.NewGuid().ToString("n");
-        var (log, own) = (LogOf(before, old), LogFileOf(before, old));
-        var (logBefore, ownBefore) = (LogTail.Length(log), LogTail.Length(own));
+        var said = new SuccessorLog(LogOf(before, old), LogFileOf(before, old));
         var began = time.GetTimestamp();
-        using var child = await DetachedProcess.StartAsync(Successor(old, mark), log, budget.Token).ConfigureAwait(false);
+        using var child = await DetachedProcess.StartAsync(Successor(old, mark), said.Output, budget.Token).ConfigureAwait(false);
         if (!await IsTakenOverAsync(console, child, mark, before).ConfigureAwait(false) && !await TakeBackAsync(console, mark).ConfigureAwait(false))
         {
             throw new PgClusterException(Reason.RolledBack, string.Create(
                 CultureInfo.InvariantCulture,
-                $"The new PgBouncer of {pooler}, {old.Program}, did not take over, and the old one (process {old.Pid}) goes on with all its clients. The new one said: {Said()}")) { Target = pooler };
+                $"The new PgBouncer of {pooler}, {old.Program}, did not take over, and the old one (process {old.Pid}) goes on with all its clients. The new one said: {said.Read()}")) { Target = pooler };
         }
 
+        return await ReportAsync(Describe(before, old), before, mark, said, began).ConfigureAwait(false);
+    }
+
+    private async Task<PoolerRestart> ReportAsync(PoolerRestart plan, PoolerLook before, string mark, SuccessorLog said, long began)
+    {
         try
         {
             var (after, now) = await MeetAsync(before, mark).ConfigureAwait(false);
-            return Describe(before, old) with
+            return plan with
             {
                 NewPid = now,
                 NewVersion = after.Version,
@@ -109,11 +117,9 @@ public sealed class PgBouncerRestart(string cluster, string pooler, PgBouncerAdd
         {
             throw new PgClusterException(
                 Reason.NeedsOperator,
-                string.Create(CultureInfo.InvariantCulture, $"The old PgBouncer of {pooler} (process {old.Pid}) has ended, and the new one does not answer at {address}: start it by its service. It said: {Said()}"), e)
+                string.Create(CultureInfo.InvariantCulture, $"The old PgBouncer of {pooler} (process {plan.OldPid}) has ended, and the new one does not answer at {address}: start it by its service. It said: {said.Read()}"), e)
             { Target = pooler };
         }
-
-        string Said() => LogTail.Length(log) > logBefore || own.Length == 0 ? LogTail.Read(log, logBefore) : LogTail.Read(own, ownBefore);
     }
 
     private static int Common(IReadOnlyList<string> before, IReadOnlyList<string> after)
@@ -177,28 +183,18 @@ public sealed class PgBouncerRestart(string cluster, string pooler, PgBouncerAdd
     }
 
     /// <summary>The program may have been replaced since the process was started: what is asked is the file.</summary>
-    private async Task RefuseWithoutTakeoverAsync(WireConnection console, CancellationToken cancellationToken)
+    private async Task<bool> HasTakeoverAsync(WireConnection console, CancellationToken cancellationToken)
     {
-        if (PoolerRestartRule.ObjectionOf(pooler, console.Version) is { } objection)
-        {
-            throw objection;
-        }
-
         var (_, process) = await FindAsync(console, mayDrop: true, cancellationToken).ConfigureAwait(false);
-        string said;
         try
         {
-            said = (await ProgramRunner.RunAsync(Successor(process, "") with { Arguments = ["--version"] }, QuietBudget, time, cancellationToken).ConfigureAwait(false)).Output;
+            var said = await ProgramRunner.RunCheckedAsync(Successor(process, "") with { Arguments = ["--version"] }, Reason.MissingProgram, QuietBudget, time, cancellationToken).ConfigureAwait(false);
+            return PoolerRestartRule.HasTakeover(console.Version, said.Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries).FirstOrDefault(word => char.IsAsciiDigit(word[0]), ""));
         }
-        catch (PgClusterException)
+        catch (PgClusterException) when (PoolerRestartRule.HasTakeover(console.Version))
         {
-            // The restart itself finds out, and can be taken back.
-            return;
-        }
-
-        if (PoolerRestartRule.ObjectionOf(pooler, said.Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries).Where(word => char.IsAsciiDigit(word[0])).Take(1)) is { } other)
-        {
-            throw other;
+            // A takeover finds out by itself, and can be taken back.
+            return true;
         }
     }
 
@@ -369,4 +365,12 @@ public sealed class PgBouncerRestart(string cluster, string pooler, PgBouncerAdd
 
     private PgClusterException Unreachable(Exception exception) =>
         exception as PgClusterException ?? new PgClusterException(Reason.PoolerUnreachable, $"PgBouncer at {address} does not answer: {exception.Message}.", exception) { Target = pooler };
+
+    /// <summary>What a new process says from now on: at its output, or else in the log file of its configuration.</summary>
+    private sealed record SuccessorLog(string Output, string Own)
+    {
+        private readonly (long Output, long Own) _before = (LogTail.Length(Output), LogTail.Length(Own));
+
+        public string Read() => LogTail.Length(Output) > _before.Output || Own.Length == 0 ? LogTail.Read(Output, _before.Output) : LogTail.Read(Own, _before.Own);
+    }
 }

@@ -7,6 +7,7 @@ namespace PgCluster.Adapters.Process;
 internal static class SocketOwners
 {
     private const string ListeningUnix = "01";
+    private const string ListeningTcp = "0A";
 
     /// <summary>Inode of the Unix socket that listens under a path, exactly as it was bound; null when there is none.</summary>
     internal static string? FindListening(string path) => FindListening(path, ReadLines("/proc/net/unix"));
@@ -41,6 +42,14 @@ internal static class SocketOwners
         }
 
         return null;
+    }
+
+    /// <summary>Whether another process listens at every address at which this one does, on that port.</summary>
+    internal static bool SharesPort(int pid, int port)
+    {
+        var addresses = ReadLines("/proc/net/tcp").Concat(ReadLines("/proc/net/tcp6")).Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
+            .Where(fields => fields.Length > 9 && fields[3] == ListeningTcp && Parse(fields[1])?.Port == port).ToLookup(fields => Has(pid, fields[9]), fields => fields[1]);
+        return addresses[false].Any() && addresses[true].All(addresses[false].Contains);
     }
 
     /// <summary>A process that has the socket of this inode open, as far as this one may look; 0 for none.</summary>

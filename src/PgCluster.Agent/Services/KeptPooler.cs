@@ -13,6 +13,7 @@ internal sealed class KeptPooler : IAsyncDisposable
 {
     // What a server that is there still has to say arrives within it.
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan ClientsLeave = TimeSpan.FromSeconds(30);
 
     private readonly PgBouncerConsole _console;
     private readonly PgBouncerRestart _restart;
@@ -85,19 +86,31 @@ internal sealed class KeptPooler : IAsyncDisposable
             throw new PgClusterException(Reason.LockHeld, $"Pooler {Config.Name} is paused for {lease.Holder} until {lease.ExpiresAt:O}, and PgBouncer hands nothing over then.") { Target = Config.Name };
         }
 
+        var plan = await _restart.PlanAsync(mayDrop, cancellationToken).ConfigureAwait(false);
         if (planOnly)
         {
-            return await _restart.PlanAsync(mayDrop, cancellationToken).ConfigureAwait(false);
+            return plan;
+        }
+
+        if (plan.Rolling)
+        {
+            var rolling = await Keeper.WhileServingAsync(_restart.BeginRollingAsync, cancellationToken).ConfigureAwait(false);
+            return await _restart.WaitAsync(rolling with { Done = LogAsync(rolling.Done) }, ClientsLeave, mayDrop, cancellationToken).ConfigureAwait(false);
         }
 
         await _restart.WaitUntilCalmAsync(mayDrop, cancellationToken).ConfigureAwait(false);
+        return await LogAsync(Keeper.WhileServingAsync(() => _restart.RunAsync(mayDrop), cancellationToken)).ConfigureAwait(false);
+    }
+
+    private async Task<PoolerRestart> LogAsync(Task<PoolerRestart> restart)
+    {
         try
         {
-            var done = await Keeper.WhileServingAsync(() => _restart.RunAsync(mayDrop), cancellationToken).ConfigureAwait(false);
+            var done = await restart.ConfigureAwait(false);
             KeptPoolerLog.Restarted(_logger, Config.Name, done.OldPid, done.OldVersion, done.NewPid, done.NewVersion, done.ClientsKept, done.Clients, done.ElapsedMs);
             return done;
         }
-        catch (PgClusterException e) when (e.Reason is Reason.RolledBack or Reason.NeedsOperator)
+        catch (PgClusterException e) when (e.Reason is Reason.RolledBack or Reason.NeedsOperator or Reason.MissingProgram)
         {
             KeptPoolerLog.NotRestarted(_logger, Config.Name, e.Message);
             throw;

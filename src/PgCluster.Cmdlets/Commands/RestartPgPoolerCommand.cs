@@ -56,9 +56,10 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
             (var dropped, 0) => string.Create(CultureInfo.InvariantCulture, $", {dropped} of them under TLS, which are dropped"),
             (var dropped, var prepared) => string.Create(CultureInfo.InvariantCulture, $", {dropped} of them under TLS, which are dropped, and {prepared} with prepared statements, which are lost"),
         };
+        var rolling = plan.Rolling ? $" have left for the other processes on its port{(Force ? ", or were dropped" : "")}" : "";
         var change = string.Create(
             CultureInfo.InvariantCulture,
-            $"Restart PgBouncer of pooler '{pooler.Name}' of cluster '{pooler.Cluster}' (process {plan.OldPid}, {plan.OldVersion}, {plan.Program}) under its {plan.Clients} clients{lost}");
+            $"Restart PgBouncer of pooler '{pooler.Name}' of cluster '{pooler.Cluster}' (process {plan.OldPid}, {plan.OldVersion}, {plan.Program}) {(plan.Rolling ? "after" : "under")} its {plan.Clients} clients{rolling}{lost}");
         if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Restart-PgPooler")).Yes)
         {
             return;

@@ -13,7 +13,11 @@ public static class PgBouncerArguments
 
     /// <summary>The same arguments for the process that takes over: whatever asks for a takeover is left out, -R comes first.</summary>
     /// <param name="arguments">Of the running process, without the program.</param>
-    public static IReadOnlyList<string> ForSuccessor(IReadOnlyList<string> arguments) => ["-R", .. Read(arguments).SelectMany(o => o.WithoutReboot())];
+    public static IReadOnlyList<string> ForSuccessor(IReadOnlyList<string> arguments) => ["-R", .. WithoutTakeover(arguments)];
+
+    /// <summary>The same arguments for a process that starts by itself.</summary>
+    /// <param name="arguments">Of the running process, without the program.</param>
+    public static IReadOnlyList<string> WithoutTakeover(IReadOnlyList<string> arguments) => [.. Read(arguments).SelectMany(o => o.WithoutReboot())];
 
     private static IEnumerable<Option> Read(IReadOnlyList<string> arguments)
     {

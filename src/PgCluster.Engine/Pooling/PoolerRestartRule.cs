@@ -11,13 +11,18 @@ public static class PoolerRestartRule
     // What a new process gets of each client, and what PgBouncer tracks besides without being asked to.
     private static readonly string[] HandedOver = ["IntervalStyle", "client_encoding", "DateStyle", "TimeZone", "standard_conforming_strings", "application_name"];
 
-    /// <summary>Why not, by the versions of what runs and of what would be started; null when nothing is in the way, or nothing is known.</summary>
+    /// <summary>Whether connections can be handed over, by the versions of what runs and of what would be started; one that is not known counts as able.</summary>
+    public static bool HasTakeover(params IEnumerable<string> versions) => !versions.Any(version => PoolerSetup.IsAtLeast(version, 1, Without));
+
+    /// <summary>Why a process cannot let its clients leave and be started again; null when nothing is in the way.</summary>
     /// <param name="pooler">Its name.</param>
-    /// <param name="versions">Their versions.</param>
-    public static PgClusterException? ObjectionOf(string pooler, params IEnumerable<string> versions) => versions.FirstOrDefault(version => PoolerSetup.IsAtLeast(version, 1, Without)) is { } without
-        ? Refusal(pooler, $"PgBouncer {without} cannot hand its connections to a new process any more, as versions before 1.26 can. Run several processes on one port instead (so_reuseport), each with a unix_socket_dir and an entry "
-            + "in [[poolers]] of its own, and restart their services one after the other: SIGTERM lets the clients of each leave first")
-        : null;
+    /// <param name="version">The version that runs.</param>
+    /// <param name="sharesPort">Whether another process takes new clients meanwhile, and the console that is spoken to is this one's own.</param>
+    public static PgClusterException? ObjectionToRolling(string pooler, string version, bool sharesPort) =>
+        !PoolerSetup.IsAtLeast(version, 1, 23) ? Refusal(pooler, $"the installed version takes no connections over, and {version} cannot wait for its clients to leave: restart it once by its service")
+        : sharesPort ? null
+        : Refusal(pooler, "from 1.26 on PgBouncer hands no connections over, so another process has to take new clients meanwhile: run several on one port (so_reuseport), "
+            + "each with an entry in [[poolers]] whose socket_directory is its own unix_socket_dir");
 
     /// <summary>Why not, as far as the console knows it; null when nothing is in the way.</summary>
     /// <param name="pooler">Its name.</param>
@@ -99,7 +104,8 @@ public static class PoolerRestartRule
         .. Differences(before.Settings, after.Settings),
     ];
 
-    private static PgClusterException Refusal(string pooler, string why) => new(Reason.PreflightFailed, $"PgBouncer of {pooler} cannot be restarted under its clients: {why}.") { Target = pooler };
+    /// <summary>The error of a restart that has changed nothing.</summary>
+    public static PgClusterException Refusal(string pooler, string why) => new(Reason.PreflightFailed, $"PgBouncer of {pooler} cannot be restarted under its clients: {why}.") { Target = pooler };
 
     private static IEnumerable<KeyValuePair<string, string>> Databases(PoolerLook look) => look.Databases.Where(d => !d.IsConsole)
         .Select(d => KeyValuePair.Create(d.Name, string.Create(CultureInfo.InvariantCulture, $"{d.Host ?? "socket"}:{d.Port}/{d.Database}")));

@@ -32,6 +32,8 @@ internal sealed class PgBouncerServer : IAsyncDisposable
     /// <summary>Skips the test that asks where PgBouncer does not hand over its connections any more.</summary>
     public static void NeedsTakeover() => Assert.SkipWhen(PoolerSetup.IsAtLeast(_version.Value, 1, 26), $"PgBouncer {_version.Value} has no -R");
 
+    public static string Version => _version.Value;
+
     public int Port { get; private set; }
 
     public string ConfigFile => Path.Combine(_server.DirectoryPath, "pgbouncer.ini");
@@ -56,6 +58,7 @@ internal sealed class PgBouncerServer : IAsyncDisposable
     /// <param name="daemon">Whether it goes to the background.</param>
     /// <param name="before">Gets its directory before it is started; null for nothing.</param>
     /// <param name="copy">Whether it runs from a copy of its program in its directory.</param>
+    /// <param name="port">The port of another one; null for a free one.</param>
     public static async Task<PgBouncerServer> StartAsync(
         PostgresInstance postgres,
         string poolMode = "transaction",
@@ -64,7 +67,8 @@ internal sealed class PgBouncerServer : IAsyncDisposable
         string more = "",
         bool copy = false,
         bool daemon = false,
-        Func<string, Task>? before = null)
+        Func<string, Task>? before = null,
+        int? port = null)
     {
         var bouncer = new PgBouncerServer(await ServerProcess.CreateAsync("pgbouncer"));
         bouncer._daemon = daemon;
@@ -79,7 +83,7 @@ internal sealed class PgBouncerServer : IAsyncDisposable
         await File.WriteAllTextAsync(
             Path.Combine(bouncer._server.DirectoryPath, "users"),
             $"\"{Admin}\" \"{Password}\"\n\"stats\" \"{Password}\"\n\"postgres\" \"{Password}\"\n");
-        bouncer.Port = ServerProcess.FreePort();
+        bouncer.Port = port ?? ServerProcess.FreePort();
         await bouncer.WriteConfigAsync(string.Format(CultureInfo.InvariantCulture, databases, postgres.Port), poolMode, authType);
         await bouncer.StartAsync();
         return bouncer;

@@ -52,7 +52,7 @@ public sealed class PgBouncerRestartTests
 
             Assert.Equal((old, bouncer.Pid), (result.OldPid, result.NewPid));
             Assert.NotEqual(old, result.NewPid);
-            Assert.Equal(("/usr/sbin/pgbouncer", "1.18.0", "1.18.0", 0), (result.Program, result.OldVersion, result.NewVersion, result.Dropped));
+            Assert.Equal(("/usr/sbin/pgbouncer", PgBouncerServer.Version, PgBouncerServer.Version, 0), (result.Program, result.OldVersion, result.NewVersion, result.Dropped));
             Assert.Empty(result.Changes);
             Assert.InRange(result.ClientsKept, 2, result.Clients);
             Assert.InRange(result.ServersKept, 2, result.Servers);

@@ -165,21 +165,6 @@ public sealed class PoolerStateTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task Restart_that_its_version_cannot_do_is_refused_with_the_way_that_it_has()
-    {
-        PgBouncerServer.Needs(26, "hands its connections to a new process");
-        await using var bouncer = await PgBouncerServer.StartAsync(postgres);
-        var restart = new PgBouncerRestart("demo", "pool1", bouncer.Socket, PgBouncerServer.Admin, PgBouncerServer.Password, TimeProvider.System);
-
-        foreach (var attempt in (Func<Task>[])[() => restart.PlanAsync(mayDrop: true, Token), () => restart.WaitUntilCalmAsync(mayDrop: true, Token)])
-        {
-            var refusal = await Assert.ThrowsAsync<PgClusterException>(attempt);
-            Assert.Equal(Reason.PreflightFailed, refusal.Reason);
-            Assert.Contains("so_reuseport", refusal.Message, StringComparison.Ordinal);
-        }
-    }
-
-    [Fact]
     public async Task Database_with_the_longest_name_that_there_is_can_be_commanded()
     {
         var name = "d" + new string('x', 62);

@@ -45,11 +45,14 @@ public sealed class PoolerRestartRuleTests
     [InlineData("1.26.0", "1.25.2", true)]
     [InlineData("", "2.0", true)]
     [InlineData("", "", false)]
-    public void Version_without_the_handover_is_refused_with_the_way_that_it_has(string runs, string installed, bool refused)
-    {
-        var objection = PoolerRestartRule.ObjectionOf("app", runs, installed);
+    public void Connections_are_handed_over_where_both_versions_can(string runs, string installed, bool rolls) => Assert.Equal(!rolls, PoolerRestartRule.HasTakeover(runs, installed));
 
-        Assert.Equal(refused, objection?.Message.Contains("so_reuseport", StringComparison.Ordinal) == true);
+    [Fact]
+    public void Rolling_needs_a_version_that_waits_and_another_process_on_the_port()
+    {
+        Assert.Null(PoolerRestartRule.ObjectionToRolling("app", "1.23.0", sharesPort: true));
+        AssertRefused(PoolerRestartRule.ObjectionToRolling("app", "1.22.1", sharesPort: true), "by its service");
+        AssertRefused(PoolerRestartRule.ObjectionToRolling("app", "1.26.1", sharesPort: false), "so_reuseport");
     }
 
     [Theory]
