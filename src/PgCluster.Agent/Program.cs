@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Invocation;
+using System.CommandLine.Parsing;
 using PgCluster;
 using PgCluster.Agent.Commands;
 
@@ -42,6 +43,13 @@ var configuration = new InvocationConfiguration { EnableDefaultExceptionHandler 
 try
 {
     var parsed = root.Parse(args);
+
+    // The parser takes an option that a command does not have for a name, and no name begins so.
+    if (parsed.CommandResult.Children.OfType<ArgumentResult>().SelectMany(argument => argument.Tokens).FirstOrDefault(word => word.Value is ['-', '-', _, ..]) is { } unknown && !args.Contains("--"))
+    {
+        throw new PgClusterException(Reason.InvalidArgument, $"'{parsed.CommandResult.Command.Name}' has no option {unknown.Value}: --help lists those that it has.");
+    }
+
     var code = await parsed.InvokeAsync(configuration).ConfigureAwait(false);
     return parsed.Action is ParseErrorAction ? ExitCodes.Usage : code;
 }

@@ -75,7 +75,7 @@ public sealed record ConfigurationDraft
             var equals = text.IndexOf('=', StringComparison.Ordinal);
             var name = equals < 0 ? null : text[..equals];
             var address = text[(equals + 1)..];
-            var place = HostPort.IsHost(address) ? new HostPort(address, port) : HostPort.TryParse(address);
+            var place = HostPort.IsHost(address) ? new HostPort(address, port) : HostPort.TryParse(address.EndsWith(']') ? string.Create(CultureInfo.InvariantCulture, $"{address}:{port}") : address);
             return place is not null && name is not ""
                 ? new Place(name ?? place.Host, place.Host, place.Port)
                 : throw new PgClusterException(

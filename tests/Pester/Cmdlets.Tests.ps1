@@ -220,6 +220,10 @@ Describe 'The cmdlets, without a cluster' {
             $toml | Should -Match '(?m)^# .*\(.*default "5s"\)'
         }
 
+        It 'takes an IPv6 address in brackets without a port' {
+            New-PgClusterConfig orders -Node 'a=[::1]' | Should -Match '(?m)^host = "::1"$'
+        }
+
         It 'writes a file once, and again only with -Force' {
             $file = Join-Path $TestDrive 'written.toml'
             New-PgClusterConfig one -Path $file | Should -BeOfType IO.FileInfo

@@ -82,6 +82,7 @@ public static class DurabilityRule
                     Evidence = election.Winner is { } without
                         ? $"{commit} is lost: {without} becomes the primary without it"
                         : left.Length == 0 ? $"{commit}: no standby is left that could take over"
+                        : !election.Candidates.Any(c => left.Contains(c.Node)) ? $"{commit}: no node may take over ({election.Evidence})"
                         : $"{commit}: no node may take over ({string.Join("; ", election.Candidates.Where(c => left.Contains(c.Node)).Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}"))})",
                     Advice = Advise(verdict, config, name, lost, standbys, left),
                 };

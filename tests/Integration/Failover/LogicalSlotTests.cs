@@ -30,6 +30,7 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
 
         await ExecuteAsync("CREATE TABLE IF NOT EXISTS it_changes (i int)");
         using var consumer = StartConsumer(out var output);
+        await Poll.UntilAsync("the slot has begun", async () => await ScalarAsync($"SELECT 1 FROM pg_replication_slots WHERE slot_name = '{Slot}' AND confirmed_flush_lsn IS NOT NULL") is not null, ToCopy);
         using var writing = CancellationTokenSource.CreateLinkedTokenSource(Token);
         var written = WriteAsync(writing.Token);
         try
@@ -56,7 +57,8 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
 
             await writing.CancelAsync();
             var last = await written;
-            await Poll.UntilAsync("the consumer has all that was written", async () => Enumerable.Range(1, last).Except(Read(await File.ReadAllTextAsync(output, Token))).ToArray() is { Length: 0 }, ToCopy);
+            await Poll.UntilAsync("the consumer has the last change", async () => Read(await File.ReadAllTextAsync(output, Token)).Contains(last), ToCopy);
+            Assert.Empty(Enumerable.Range(1, last).Except(Read(await File.ReadAllTextAsync(output, Token))));
             await Poll.UntilAsync("no slot is left behind", async () => await LeftoversAsync() == 0, TimeSpan.FromSeconds(30));
         }
         finally
@@ -64,6 +66,7 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
             await writing.CancelAsync();
             consumer.Kill();
             await consumer.WaitForExitAsync(CancellationToken.None);
+            File.Delete(output);
             await ExecuteAsync($"SELECT pg_drop_replication_slot('{Slot}')", patient: true);
         }
     }

@@ -78,6 +78,14 @@ public sealed class ClusterHealthTests(ClusterLab lab)
     }
 
     [Fact]
+    public async Task An_option_that_a_command_does_not_have_is_not_taken_for_a_name()
+    {
+        using var refused = lab.StartCommandLine("node", "wait", "--yes");
+        await refused.WaitForExitAsync(Token);
+        Assert.Equal((2, true), (refused.ExitCode, (await refused.StandardError.ReadToEndAsync(Token)).Contains("has no option --yes", StringComparison.Ordinal)));
+    }
+
+    [Fact]
     public async Task A_read_goes_to_a_standby_that_has_what_it_asks_for()
     {
         await lab.WaitUntilSoundAsync();

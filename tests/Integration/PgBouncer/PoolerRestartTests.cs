@@ -123,7 +123,7 @@ public sealed class PoolerRestartTests(ClusterLab lab)
         Assert.True(command.ExitCode == 0, said + await command.StandardError.ReadToEndAsync(Token));
         var now = await PidOfAsync("pg01");
         Assert.NotEqual(old, now);
-        Assert.StartsWith(string.Create(CultureInfo.InvariantCulture, $"pg01: process {old} (1.18.0) is process {now} (1.18.0) now, with "), said, StringComparison.Ordinal);
+        Assert.StartsWith(string.Create(CultureInfo.InvariantCulture, $"pg01: process {old} ({PgBouncerServer.Version}) is process {now} ({PgBouncerServer.Version}) now, with "), said, StringComparison.Ordinal);
     }
 
     private async Task<PoolerInfo> PoolerAsync(string name) => (await lab.Cluster.GetPoolersAsync(Token)).Single(p => p.Name == name);

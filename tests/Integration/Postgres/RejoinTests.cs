@@ -120,6 +120,13 @@ public sealed class RejoinTests : IAsyncDisposable
     {
         await _lab.StartAsync("wal_log_hints = off", "pg01", "pg02");
         var data = _lab.Options("pg01").DataDirectory;
+        if (await _lab.QueryAsync("pg01", "SHOW data_checksums") == "on")
+        {
+            await _lab["pg01"].StopAsync(ShutdownMode.Fast, Token);
+            await Fixtures.ServerProcess.RunAsServerUserAsync(Path.Combine(PostgresBinaries.Find(null), "pg_checksums"), "--disable", "--no-sync", data);
+            await _lab["pg01"].StartAsync(Token);
+        }
+
         await _lab.GiveOwnConfigurationAsync("pg01", data);
         await _lab.DivergeAsync();
         await _lab["pg01"].KillAsync(Token);
