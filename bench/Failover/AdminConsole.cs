@@ -1,66 +1,21 @@
-using System.Buffers.Binary;
-using System.Net.Sockets;
-using System.Text;
+using PgCluster.Adapters.PgBouncer;
 
 namespace PgCluster.Bench.Failover;
 
-/// <summary>A kept-open connection to PgBouncer's console that asks for no password: the least there can be between a command and its answer.</summary>
-internal sealed class AdminConsole : IAsyncDisposable
+/// <summary>A kept-open connection to PgBouncer's console: the least there can be between a command and its answer.</summary>
+internal sealed class AdminConsole(WireConnection connection) : IAsyncDisposable
 {
-    private readonly TcpClient _client = new() { NoDelay = true };
-    private readonly byte[] _buffer = new byte[64 * 1024];
-
-    public static async Task<AdminConsole> OpenAsync(string host, int port, CancellationToken cancellationToken)
-    {
-        var console = new AdminConsole();
-        await console._client.ConnectAsync(host, port, cancellationToken);
-        var parameters = Encoding.ASCII.GetBytes("user\0postgres\0database\0pgbouncer\0\0");
-        var startup = new byte[8 + parameters.Length];
-        BinaryPrimitives.WriteInt32BigEndian(startup, startup.Length);
-        BinaryPrimitives.WriteInt32BigEndian(startup.AsSpan(4), 196608);
-        parameters.CopyTo(startup, 8);
-        await console.AskAsync(startup, "login", cancellationToken);
-        return console;
-    }
+    public static async Task<AdminConsole> OpenAsync(string host, int port, string password, CancellationToken cancellationToken) =>
+        new(await WireConnection.OpenAsync(new PgBouncerAddress(host, port), "postgres", password, "pgbouncer", cancellationToken));
 
     /// <summary>Runs a command; returns when PgBouncer is ready for the next.</summary>
-    public Task RunAsync(string command, CancellationToken cancellationToken)
+    public async Task RunAsync(string command, CancellationToken cancellationToken)
     {
-        var text = Encoding.ASCII.GetBytes(command);
-        var query = new byte[6 + text.Length];
-        query[0] = (byte)'Q';
-        BinaryPrimitives.WriteInt32BigEndian(query.AsSpan(1), 5 + text.Length);
-        text.CopyTo(query, 5);
-        return AskAsync(query, command, cancellationToken);
-    }
-
-    public ValueTask DisposeAsync()
-    {
-        _client.Dispose();
-        return ValueTask.CompletedTask;
-    }
-
-    private async Task AskAsync(byte[] message, string what, CancellationToken cancellationToken)
-    {
-        var stream = _client.GetStream();
-        await stream.WriteAsync(message, cancellationToken);
-        var failed = false;
-        while (true)
+        if ((await connection.QueryAsync(command, cancellationToken)).Error is { } error)
         {
-            await stream.ReadExactlyAsync(_buffer.AsMemory(0, 5), cancellationToken);
-            var type = (char)_buffer[0];
-            var length = BinaryPrimitives.ReadInt32BigEndian(_buffer.AsSpan(1)) - 4;
-            await stream.ReadExactlyAsync(_buffer.AsMemory(0, length), cancellationToken);
-            failed |= type == 'E';
-            if (type == 'Z')
-            {
-                break;
-            }
-        }
-
-        if (failed)
-        {
-            throw new InvalidOperationException($"PgBouncer refused {what}");
+            throw new InvalidOperationException($"PgBouncer refused {command}", error);
         }
     }
+
+    public ValueTask DisposeAsync() => connection.DisposeAsync();
 }

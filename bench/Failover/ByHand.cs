@@ -33,7 +33,7 @@ internal sealed class ByHand : IAsyncDisposable
         foreach (var pooler in playground.Poolers)
         {
             var uri = LibpqUri.Parse(pooler.Uri);
-            hand._poolers.Add((await AdminConsole.OpenAsync(uri.Host, uri.Port, cancellationToken), pooler));
+            hand._poolers.Add((await AdminConsole.OpenAsync(uri.Host, uri.Port, LibpqUri.Parse(playground.Servers[0].Uri).ToConnectionString().Password!, cancellationToken), pooler));
         }
 
         return hand;
@@ -143,7 +143,7 @@ internal sealed class ByHand : IAsyncDisposable
 
     private async Task FollowAsync(PlaygroundServer standby, LibpqUri target, CancellationToken cancellationToken)
     {
-        var info = string.Create(CultureInfo.InvariantCulture, $"host={target.Host} port={target.Port} user=replicator application_name={standby.Name}");
+        var info = string.Create(CultureInfo.InvariantCulture, $"host={target.Host} port={target.Port} user=replicator passfile={_playground.PasswordFile} application_name={standby.Name}");
         await RunAsync(_servers[standby.Name], $"alter system set primary_conninfo = '{info}'", cancellationToken);
         await RunAsync(_servers[standby.Name], "select pg_reload_conf()", cancellationToken);
     }
@@ -168,6 +168,7 @@ internal sealed class ByHand : IAsyncDisposable
             {
                 NodeName = old.Name,
                 Port = LibpqUri.Parse(old.Uri).Port,
+                PassFile = _playground.PasswordFile,
                 DataDirectory = old.DataDirectory,
                 LogFile = Path.Combine(Path.GetDirectoryName(old.DataDirectory)!, "postgres.log"),
                 ReplicationUser = "replicator",

@@ -18,11 +18,14 @@ internal sealed class Site
         _server = LibpqUri.Parse(info.Servers[0].Uri);
     }
 
+    /// <summary>One for both sites: the poolers of the one log in at the other.</summary>
+    public static string Password { get; } = PlaygroundAccess.NewPassword();
+
     public PlaygroundInfo Info { get; }
 
     public static async Task<Site> CreateAsync(PlaygroundManager manager, string name, CancellationToken cancellationToken)
     {
-        var site = new Site(await manager.CreateAsync(new PlaygroundOptions { Name = name, Nodes = 1, Synchronous = false, AgentExecutable = TestAgent.Path }, null, cancellationToken));
+        var site = new Site(await manager.CreateAsync(new PlaygroundOptions { Name = name, Nodes = 1, Password = Password, Synchronous = false, AgentExecutable = TestAgent.Path }, null, cancellationToken));
         await site.ExecuteAsync(
             "postgres", cancellationToken,
             "ALTER SYSTEM SET wal_level = logical", "ALTER SYSTEM SET shared_buffers = '256MB'", "ALTER SYSTEM SET max_wal_size = '4GB'");
@@ -34,6 +37,7 @@ internal sealed class Site
                 Port = site._server.Port,
                 DataDirectory = server.DataDirectory,
                 LogFile = Path.Combine(Path.GetDirectoryName(server.DataDirectory)!, "postgres.log"),
+                PassFile = site.Info.PasswordFile,
                 ReplicationUser = "replicator",
             },
             TimeProvider.System,
@@ -44,12 +48,12 @@ internal sealed class Site
     }
 
     /// <summary>libpq URI of a database.</summary>
-    public string Uri(string database) => FormattableString.Invariant($"postgresql://postgres@{_server.Host}:{_server.Port}/{database}");
+    public string Uri(string database) => FormattableString.Invariant($"postgresql://postgres:{Password}@{_server.Host}:{_server.Port}/{database}");
 
     /// <summary>What libpq's programs need to know of a database.</summary>
     public Dictionary<string, string?> Environment(string database) => new()
     {
-        ["PGHOST"] = _server.Host, ["PGPORT"] = FormattableString.Invariant($"{_server.Port}"), ["PGUSER"] = "postgres", ["PGDATABASE"] = database,
+        ["PGHOST"] = _server.Host, ["PGPORT"] = FormattableString.Invariant($"{_server.Port}"), ["PGUSER"] = "postgres", ["PGPASSWORD"] = Password, ["PGDATABASE"] = database,
     };
 
     /// <summary>Makes a database anew, with nothing in it.</summary>

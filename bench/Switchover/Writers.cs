@@ -37,6 +37,7 @@ internal sealed class Writers : IAsyncDisposable
     {
         var settings = LibpqUri.Parse(uri).ToConnectionString();
         settings.Username = "postgres";
+        settings.Password = Site.Password;
         settings.Pooling = false;
         settings.CommandTimeout = 60;
 

@@ -1,7 +1,9 @@
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using PgCluster.Adapters;
 using PgCluster.Adapters.Etcd;
+using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Election;
 using PgCluster.Engine.Events;
@@ -59,7 +61,7 @@ public sealed class ClusterConnection : IAsyncDisposable
     /// <summary>Names of the poolers of the configuration, for completion.</summary>
     public IReadOnlyList<string> PoolerNames => [.. _sites.Last.Config.Poolers.Select(p => p.Name)];
 
-    /// <summary>libpq URI of the way applications take: the first pooler of an application host, else the first of all; to the agents' own database, as their role.</summary>
+    /// <summary>libpq URI of the way applications take: the first pooler of an application host, else the first of all; to the agents' own database, as their role, with its password of postgres.password_file.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PoolerNotFound"/>: the configuration has no pooler.</exception>
     public string ClientUri
     {
@@ -67,7 +69,8 @@ public sealed class ClusterConnection : IAsyncDisposable
         {
             var pooler = _sites.Last.Config.Poolers.OrderBy(p => p.Node.Length > 0).FirstOrDefault()
                 ?? throw new PgClusterException(Reason.PoolerNotFound, "the configuration has no pooler that clients could use");
-            return $"postgresql://{Uri.EscapeDataString(_file.Postgres.User)}@{new PrimaryAddress(pooler.Host, pooler.Port).ToHostAndPort()}/{Uri.EscapeDataString(_file.Postgres.Database)}";
+            var password = PasswordFile.Find(SecretFile.ReadLinesOrNone(_file.Postgres.PasswordFile), pooler.Host, pooler.Port, _file.Postgres.Database, _file.Postgres.User);
+            return $"postgresql://{Uri.EscapeDataString(_file.Postgres.User)}{(password is null ? "" : ":" + Uri.EscapeDataString(password))}@{new PrimaryAddress(pooler.Host, pooler.Port).ToHostAndPort()}/{Uri.EscapeDataString(_file.Postgres.Database)}";
         }
     }
 

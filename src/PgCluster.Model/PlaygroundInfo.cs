@@ -15,8 +15,11 @@ public sealed record PlaygroundInfo
     /// <summary>Configuration file of its cluster.</summary>
     public required string ConfigFile { get; init; }
 
-    /// <summary>libpq URI of the application pooler.</summary>
+    /// <summary>libpq URI of the application pooler, with the password of the role app.</summary>
     public required string ClientUri { get; init; }
+
+    /// <summary>libpq's password file with all its roles, for PGPASSFILE.</summary>
+    public string PasswordFile { get; init; } = "";
 
     /// <summary>etcd's client endpoints.</summary>
     public required IReadOnlyList<string> EtcdEndpoints { get; init => field = Indexable.Of(value); }
@@ -36,7 +39,7 @@ public sealed record PlaygroundInfo
 
 /// <summary>A PostgreSQL server of a playground.</summary>
 /// <param name="Name">The node's name.</param>
-/// <param name="Uri">libpq URI that leads straight to it.</param>
+/// <param name="Uri">libpq URI that leads straight to it, with the superuser's password.</param>
 /// <param name="Pid">Process id of its postmaster; 0 when it does not run.</param>
 /// <param name="DataDirectory">Its data directory; with Pacemaker as its host has it.</param>
 /// <param name="Agent">host:port of its agent.</param>

@@ -6,8 +6,6 @@ namespace PgCluster.Playground;
 /// <summary><c>pgcluster supervise</c> for each server, which starts it, and <c>pgcluster proxy</c> for each pooler.</summary>
 internal sealed class AgentLauncher(string? executable) : IPlaygroundLauncher
 {
-    private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(2) };
-
     private readonly string _executable = executable ?? AgentProgram.FindBesideProgram();
 
     public bool StartsAgents => true;
@@ -46,7 +44,7 @@ internal sealed class AgentLauncher(string? executable) : IPlaygroundLauncher
     {
         foreach (var server in run.State.Servers)
         {
-            if (!await AnswersAsync(server.HttpPort, cancellationToken).ConfigureAwait(false))
+            if (!await run.IsHealthyAsync(server.Host, server.HttpPort, cancellationToken).ConfigureAwait(false))
             {
                 return $"the agent of {server.Name} to be healthy ({PlaygroundFiles.Address(PlaygroundFiles.Host, server.HttpPort)})";
             }
@@ -62,19 +60,6 @@ internal sealed class AgentLauncher(string? executable) : IPlaygroundLauncher
         }
 
         return null;
-    }
-
-    private static async Task<bool> AnswersAsync(int port, CancellationToken cancellationToken)
-    {
-        try
-        {
-            using var answer = await Http.GetAsync(new Uri($"http://{PlaygroundFiles.Address(PlaygroundFiles.Host, port)}/health"), cancellationToken).ConfigureAwait(false);
-            return answer.IsSuccessStatusCode;
-        }
-        catch (Exception e) when (e is HttpRequestException or TaskCanceledException && !cancellationToken.IsCancellationRequested)
-        {
-            return false;
-        }
     }
 
     private static async Task<bool> ListensAsync(int port, CancellationToken cancellationToken)

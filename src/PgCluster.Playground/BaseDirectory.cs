@@ -83,6 +83,9 @@ internal sealed class BaseDirectory
         }
     }
 
+    /// <summary>Writes a file that only the playground's user reads.</summary>
+    internal void Write(string path, string content) => DurableFile.Write(path, content, UnixFileMode.UserRead | UnixFileMode.UserWrite, Account);
+
     /// <summary>Takes a lock that other processes see too; it goes with its holder.</summary>
     internal async Task<IDisposable> LockAsync(string name, CancellationToken cancellationToken)
     {

@@ -1,3 +1,5 @@
+using PgCluster.Engine.Configuration;
+
 namespace PgCluster.Playground;
 
 /// <summary>What a member of etcd is started with.</summary>
@@ -7,14 +9,16 @@ internal static class EtcdArguments
     /// <param name="member">The one to start.</param>
     /// <param name="dataDirectory">Its data directory.</param>
     /// <param name="token">Tells this cluster from every other.</param>
-    internal static IReadOnlyList<string> Of(IReadOnlyList<PlaygroundState.EtcdMember> members, PlaygroundState.EtcdMember member, string dataDirectory, string token)
+    /// <param name="tls">The certificates that clients and members have to show; null for none.</param>
+    internal static IReadOnlyList<string> Of(IReadOnlyList<PlaygroundState.EtcdMember> members, PlaygroundState.EtcdMember member, string dataDirectory, string token, TlsConfig? tls = null)
     {
+        var endpoint = PlaygroundFiles.Url(tls is not null, member.Host, member.ClientPort);
         return
         [
             "--name", member.Name,
             "--data-dir", dataDirectory,
-            "--listen-client-urls", PlaygroundFiles.EtcdEndpoint(member),
-            "--advertise-client-urls", PlaygroundFiles.EtcdEndpoint(member),
+            "--listen-client-urls", endpoint,
+            "--advertise-client-urls", endpoint,
             "--listen-peer-urls", Peer(member),
             "--initial-advertise-peer-urls", Peer(member),
             "--initial-cluster", string.Join(',', members.Select(other => $"{other.Name}={Peer(other)}")),
@@ -24,8 +28,14 @@ internal static class EtcdArguments
             "--auto-compaction-retention", "1h",
             "--logger", "zap",
             "--log-level", "warn",
+            .. Certificates("--"),
+            .. Certificates("--peer-"),
         ];
 
-        static string Peer(PlaygroundState.EtcdMember of) => "http://" + PlaygroundFiles.Address(of.Host, of.PeerPort);
+        string Peer(PlaygroundState.EtcdMember of) => PlaygroundFiles.Url(tls is not null, of.Host, of.PeerPort);
+
+        string[] Certificates(string prefix) => tls is null
+            ? []
+            : [prefix + "cert-file", tls.CertFile, prefix + "key-file", tls.KeyFile, prefix + "trusted-ca-file", tls.CaFile, prefix + "client-cert-auth"];
     }
 }

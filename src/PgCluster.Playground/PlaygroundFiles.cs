@@ -64,10 +64,11 @@ internal static class PlaygroundFiles
     }
 
     /// <summary>PgBouncer's template: {{.Host}} and {{.Port}} are the primary's; after a switchover they and {{.Database}} are the other database's.</summary>
+    /// <param name="state">The playground.</param>
     /// <param name="paths">Where the playground's files are.</param>
     /// <param name="pooler">The pooler.</param>
     /// <param name="leaderTtl">leader.ttl: how long it takes until somebody else leads when a host is gone without a word.</param>
-    internal static string PoolerTemplate(PlaygroundPaths paths, PlaygroundState.Pooler pooler, TimeSpan leaderTtl) => Lines(
+    internal static string PoolerTemplate(PlaygroundState state, PlaygroundPaths paths, PlaygroundState.Pooler pooler, TimeSpan leaderTtl) => Lines(
         "; Rendered from pgbouncer.ini.template: change that one.",
         "[databases]",
         $"{AppDatabase} = host={{{{.Host}}}} port={{{{.Port}}}} dbname={{{{.Database}}}}",
@@ -78,7 +79,7 @@ internal static class PlaygroundFiles
         $"listen_port = {pooler.Port}",
         $"unix_socket_dir = {paths.Sockets}",
         $"pidfile = {paths.PoolerPidFile(pooler.Name)}",
-        "auth_type = trust",
+        $"auth_type = {PlaygroundAccess.Method(state)}",
         $"auth_file = {paths.UserList}",
         "admin_users = postgres, pgbouncer",
         "pool_mode = transaction",
@@ -101,9 +102,6 @@ internal static class PlaygroundFiles
         .Replace("{{.Port}}", primary.Port.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal)
         .Replace("{{.Database}}", AppDatabase, StringComparison.Ordinal);
 
-    /// <summary>Trust still asks that the user is known here.</summary>
-    internal static string UserList() => Lines($"\"{AppUser}\" \"\"", "\"postgres\" \"\"", "\"pgbouncer\" \"\"");
-
     internal static string ClusterToml(
         PlaygroundState state, PlaygroundPaths paths, PlaygroundPrograms programs, IReadOnlyDictionary<string, string> settings) =>
         ConfigRenderer.Render(With(settings, Cluster(state, paths, programs)), comments: true);
@@ -119,16 +117,23 @@ internal static class PlaygroundFiles
         Flags = settings,
     }).Config;
 
-    internal static ClusterConfig Cluster(PlaygroundState state, PlaygroundPaths paths, PlaygroundPrograms programs) => new()
+    internal static ClusterConfig Cluster(PlaygroundState state, PlaygroundPaths paths, PlaygroundPrograms programs) =>
+        Cluster(state, paths, programs, state.Tls ? PlaygroundAccess.Certificates(paths) : new TlsConfig());
+
+    private static ClusterConfig Cluster(PlaygroundState state, PlaygroundPaths paths, PlaygroundPrograms programs, TlsConfig tls) => new()
     {
         Name = state.Name,
         Manager = state.Manager,
+        Tls = tls,
         Etcd = new EtcdConfig
         {
-            Endpoints = [.. state.Etcd.Select(EtcdEndpoint)],
+            Endpoints = EtcdEndpoints(state),
+            CaFile = tls.CaFile,
+            CertFile = tls.CertFile,
+            KeyFile = tls.KeyFile,
             Namespace = EtcdConfig.DefaultNamespace(state.Name),
         },
-        Postgres = new PostgresConfig { BinDirectory = programs.PostgresBin, ReplicationUser = ReplicationUser, Database = AppDatabase },
+        Postgres = new PostgresConfig { BinDirectory = programs.PostgresBin, ReplicationUser = ReplicationUser, Database = AppDatabase, PasswordFile = state.Password is null ? "" : paths.Passwords },
         Nodes =
         [
             .. state.Servers.Select((server, index) => new NodeConfig
@@ -152,6 +157,7 @@ internal static class PlaygroundFiles
                 Port = pooler.Port,
                 Node = pooler.Node,
                 Keeper = new HostPort(pooler.Host, pooler.KeeperPort),
+                PasswordFile = state.Password is null ? "" : paths.ConsolePassword,
                 SocketDirectory = paths.Sockets,
                 ConfigFile = paths.PoolerConfig(pooler.Name),
                 TemplateFile = paths.PoolerTemplate(pooler.Name),
@@ -159,20 +165,9 @@ internal static class PlaygroundFiles
         ],
     };
 
-    /// <summary>Who may connect to a server that has clients on other hosts: whoever is on their network.</summary>
-    internal static string HostAccess(string network) => Lines(
-        "local all all trust",
-        "local replication all trust",
-        "host all all 127.0.0.1/32 trust",
-        "host replication all 127.0.0.1/32 trust",
-        $"host all all {network} trust",
-        $"host replication all {network} trust");
+    internal static ConfigList<string> EtcdEndpoints(PlaygroundState state) => [.. state.Etcd.Select(member => Url(state.Tls, member.Host, member.ClientPort))];
 
-    /// <summary>libpq URI of a pooler's clients.</summary>
-    internal static string ClientUri(PlaygroundState.Pooler pooler) =>
-        $"postgresql://{AppUser}@{Address(pooler.Host, pooler.Port)}/{AppDatabase}";
-
-    internal static string EtcdEndpoint(PlaygroundState.EtcdMember member) => "http://" + Address(member.Host, member.ClientPort);
+    internal static string Url(bool tls, string host, int port) => (tls ? "https://" : "http://") + Address(host, port);
 
     internal static string Address(string host, int port) => string.Create(CultureInfo.InvariantCulture, $"{host}:{port}");
 

@@ -10,7 +10,7 @@ namespace PgCluster.Playground;
 
 /// <summary>
 /// Whole clusters on this machine, as ordinary processes on loopback: etcd, PostgreSQL with its agents, PgBouncer with its proxies. With
-/// Pacemaker the servers have hosts of their own. A playground survives whoever made it, and goes without a trace. Anybody on the machine can connect to it: it asks for no password.
+/// Pacemaker the servers have hosts of their own. A playground survives whoever made it, and goes without a trace.
 /// </summary>
 public sealed class PlaygroundManager
 {
@@ -139,6 +139,12 @@ public sealed class PlaygroundManager
     private async Task BringUpAsync(
         PlaygroundRun run, IPlaygroundLauncher launcher, IReadOnlyDictionary<string, string> settings, Steps progress, CancellationToken cancellationToken)
     {
+        PlaygroundAccess.WritePasswords(run.State, run.Paths, run.Write);
+        if (run.State.Tls)
+        {
+            PlaygroundAccess.WriteCertificates(run.State, run.Paths, _time, run.Write);
+        }
+
         progress.Report("Starting etcd");
         await StartEtcdAsync(run, cancellationToken).ConfigureAwait(false);
 
@@ -151,10 +157,7 @@ public sealed class PlaygroundManager
 
         run.Write(run.Paths.Config, PlaygroundFiles.ClusterToml(run.State, run.Paths, run.Programs, settings));
         progress.Report("Waiting for etcd");
-        using (var http = new HttpClient { Timeout = TimeSpan.FromSeconds(2) })
-        {
-            await run.WaitAsync(token => FindMissingEtcdAsync(run, http, token), cancellationToken).ConfigureAwait(false);
-        }
+        await run.WaitAsync(token => FindMissingEtcdAsync(run, token), cancellationToken).ConfigureAwait(false);
 
         progress.Report("Starting the agents");
         await launcher.LaunchAsync(run, cancellationToken).ConfigureAwait(false);
@@ -192,6 +195,8 @@ public sealed class PlaygroundManager
             CreatedAt = _time.GetUtcNow(),
             Manager = options.Manager,
             Synchronous = options.Synchronous,
+            Password = options.Password ?? PlaygroundAccess.NewPassword(),
+            Tls = options.Tls,
             Servers = [],
             Etcd = [],
             Poolers = [],
@@ -203,9 +208,7 @@ public sealed class PlaygroundManager
         // Whoever finds a directory of that name finds it complete.
         var building = Path.Combine(_home.Root, ".new-" + state.Id);
         _home.Make(building);
-        DurableFile.Write(
-            new PlaygroundPaths(building).State, state.ToJson(),
-            UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead, _home.Account);
+        _home.Write(new PlaygroundPaths(building).State, state.ToJson());
         Directory.Move(building, root);
         return state;
 
@@ -233,29 +236,19 @@ public sealed class PlaygroundManager
             run.Home.Make(run.Paths.Of(member.Name));
             await run.StartAsync(
                 member.Name, run.Paths.Log(member.Name, "etcd"), run.Programs.Etcd,
-                EtcdArguments.Of(run.State.Etcd, member, Path.Combine(run.Paths.Of(member.Name), "data"), run.State.Id),
+                EtcdArguments.Of(run.State.Etcd, member, Path.Combine(run.Paths.Of(member.Name), "data"), run.State.Id, run.State.Tls ? PlaygroundAccess.Certificates(run.Paths) : null),
                 cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private static async Task<string?> FindMissingEtcdAsync(PlaygroundRun run, HttpClient http, CancellationToken cancellationToken)
+    private static async Task<string?> FindMissingEtcdAsync(PlaygroundRun run, CancellationToken cancellationToken)
     {
         foreach (var member in run.State.Etcd)
         {
-            try
+            if (!await run.IsHealthyAsync(member.Host, member.ClientPort, cancellationToken).ConfigureAwait(false))
             {
-                using var answer = await http.GetAsync(new Uri(PlaygroundFiles.EtcdEndpoint(member) + "/health"), cancellationToken).ConfigureAwait(false);
-                if (answer.IsSuccessStatusCode)
-                {
-                    continue;
-                }
+                return $"{member.Name} to have a leader";
             }
-            catch (Exception e) when (e is HttpRequestException or TaskCanceledException && !cancellationToken.IsCancellationRequested)
-            {
-                // Not listening yet.
-            }
-
-            return $"{member.Name} to have a leader";
         }
 
         return null;
@@ -265,14 +258,20 @@ public sealed class PlaygroundManager
     {
         var template = new ServerTemplate(_home, run.Programs, _time);
         var source = await template.GetAsync(progress, cancellationToken).ConfigureAwait(false);
-        run.Home.Make(run.Paths.Sockets);
+        PrivateDirectory.Create(run.Paths.Sockets, _home.Account);
+        foreach (var server in run.State.Servers)
+        {
+            run.Home.Make(run.Paths.Of(server.Name));
+        }
+
+        var origin = run.Paths.Data(run.Primary.Name);
+        await template.CopyForAsync(run.State, source, origin, cancellationToken).ConfigureAwait(false);
+        await Task.WhenAll(run.State.Servers.Skip(1).Select(server => template.CopyAsync(origin, run.Paths.Data(server.Name), cancellationToken))).ConfigureAwait(false);
         await Task.WhenAll(run.State.Servers.Select(MakeAsync)).ConfigureAwait(false);
 
         async Task MakeAsync(PlaygroundState.Server server)
         {
             var data = run.Paths.Data(server.Name);
-            run.Home.Make(run.Paths.Of(server.Name));
-            await template.CopyAsync(source, data, cancellationToken).ConfigureAwait(false);
             run.Write(Path.Combine(data, "postgresql.conf"), PlaygroundFiles.PostgresConf(run.State, run.Paths, server));
             if (server != run.Primary)
             {
@@ -288,10 +287,9 @@ public sealed class PlaygroundManager
 
     private static async Task StartPoolersAsync(PlaygroundRun run, TimeSpan leaderTtl, CancellationToken cancellationToken)
     {
-        run.Write(run.Paths.UserList, PlaygroundFiles.UserList());
         foreach (var pooler in run.State.Poolers)
         {
-            var template = PlaygroundFiles.PoolerTemplate(run.Paths, pooler, leaderTtl);
+            var template = PlaygroundFiles.PoolerTemplate(run.State, run.Paths, pooler, leaderTtl);
             run.Home.Make(run.Paths.Of(pooler.Name));
             run.Write(run.Paths.PoolerTemplate(pooler.Name), template);
             run.Write(run.Paths.PoolerConfig(pooler.Name), PlaygroundFiles.Render(template, run.Primary));
@@ -337,11 +335,11 @@ public sealed class PlaygroundManager
         var onHosts = state.Manager == ClusterManager.Pacemaker ? new PacemakerPaths(paths) : null;
         var servers = state.Servers.Select(server => new PlaygroundServer(
             server.Name,
-            $"postgresql://postgres@{PlaygroundFiles.Address(server.Host, server.Port)}/{PlaygroundFiles.AppDatabase}",
+            PlaygroundAccess.ServerUri(state, server),
             onHosts is null ? DataDirectoryProcesses.FindPostmaster(paths.Data(server.Name))?.Pid ?? 0 : PacemakerPlayground.PostmasterOf(paths, server.Name),
             onHosts?.DataDirectory ?? paths.Data(server.Name),
             PlaygroundFiles.Address(server.Host, server.AgentPort),
-            (onHosts is null ? "http://" : "https://") + PlaygroundFiles.Address(server.Host, server.HttpPort))).ToList();
+            PlaygroundFiles.Url(state.Tls || onHosts is not null, server.Host, server.HttpPort))).ToList();
         IReadOnlyList<PlaygroundProcess> processes =
         [
             .. started,
@@ -353,11 +351,12 @@ public sealed class PlaygroundManager
             Manager = state.Manager,
             Path = paths.Root,
             ConfigFile = paths.Config,
-            ClientUri = state.Poolers.Count == 0 ? "" : PlaygroundFiles.ClientUri(state.Poolers[^1]),
-            EtcdEndpoints = [.. state.Etcd.Select(PlaygroundFiles.EtcdEndpoint)],
+            ClientUri = state.Poolers.Count == 0 ? "" : PlaygroundAccess.ClientUri(state, state.Poolers[^1]),
+            PasswordFile = state.Password is null ? "" : paths.Passwords,
+            EtcdEndpoints = [.. PlaygroundFiles.EtcdEndpoints(state)],
             Servers = servers,
             Poolers = [.. state.Poolers.Select(pooler => new PlaygroundPooler(
-                pooler.Name, PlaygroundFiles.ClientUri(pooler), started.Find(process => process.Name == PoolerPrefix + pooler.Name)?.Pid ?? 0, paths.PoolerConfig(pooler.Name)))],
+                pooler.Name, PlaygroundAccess.ClientUri(state, pooler), started.Find(process => process.Name == PoolerPrefix + pooler.Name)?.Pid ?? 0, paths.PoolerConfig(pooler.Name)))],
             Processes = processes,
             Running = state.Ready && processes.All(process => process.Pid > 0),
         };

@@ -20,6 +20,9 @@ public sealed record PlaygroundOptions
     /// <summary>True when every commit waits for one standby; with Pacemaker always.</summary>
     public bool Synchronous { get; init; } = true;
 
+    /// <summary>True when etcd and the agents want a certificate that only the playground's user has: for a machine with other users.</summary>
+    public bool Tls { get; init; }
+
     /// <summary>Options of its configuration, by path, for example leader.ttl: what they are otherwise is the product's default.</summary>
     public IReadOnlyDictionary<string, string> Settings { get; init; } = new Dictionary<string, string>();
 
@@ -31,6 +34,9 @@ public sealed record PlaygroundOptions
 
     /// <summary>What <see cref="EtcdMembers"/> comes to.</summary>
     public int EtcdMemberCount => EtcdMembers ?? (Manager == ClusterManager.Pacemaker ? 3 : 1);
+
+    /// <summary>That of another playground, whose poolers are to log in at this one; a new one when null.</summary>
+    internal string? Password { get; init; }
 
     internal TimeSpan Budget => ReadyTimeout ?? TimeSpan.FromMinutes(Manager == ClusterManager.Pacemaker ? 4 : 1);
 

@@ -27,6 +27,11 @@ internal sealed record PlaygroundPaths(string Root)
 
     internal string UserList => Path.Combine(Root, "userlist.txt");
 
+    /// <summary>libpq's password file, with every role.</summary>
+    internal string Passwords => Path.Combine(Root, "pgpass");
+
+    internal string ConsolePassword => Path.Combine(Root, "pgbouncer.password");
+
     internal string Of(string part) => Path.Combine(Root, part);
 
     internal string Data(string server) => Path.Combine(Root, server, "data");

@@ -1,4 +1,5 @@
 using System.Collections;
+using PgCluster.Adapters.Grpc;
 using PgCluster.Adapters.Process;
 
 namespace PgCluster.Playground;
@@ -11,6 +12,7 @@ internal sealed class PlaygroundRun : IDisposable
 
     private readonly SemaphoreSlim _gate = new(1, 1);
     private readonly Dictionary<string, string?> _environment;
+    private SocketsHttpHandler? _http;
 
     internal PlaygroundRun(PlaygroundState state, BaseDirectory home, PlaygroundPrograms programs, TimeProvider time)
     {
@@ -83,8 +85,24 @@ internal sealed class PlaygroundRun : IDisposable
         }
     }
 
-    internal void Write(string path, string content) =>
-        DurableFile.Write(path, content, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead, Home.Account);
+    internal void Write(string path, string content) => Home.Write(path, content);
+
+    /// <summary>Whether a member of etcd or an agent says at /health that all is well.</summary>
+    internal async Task<bool> IsHealthyAsync(string host, int port, CancellationToken cancellationToken)
+    {
+        var tls = PlaygroundAccess.Certificates(Paths);
+        _http ??= new SocketsHttpHandler { UseProxy = false, SslOptions = State.Tls ? GrpcCertificates.ForClient(new GrpcTlsOptions(tls.CaFile, tls.CertFile, tls.KeyFile)) : null };
+        using var client = new HttpClient(_http, disposeHandler: false) { Timeout = TimeSpan.FromSeconds(2) };
+        try
+        {
+            using var answer = await client.GetAsync(new Uri(PlaygroundFiles.Url(State.Tls, host, port) + "/health"), cancellationToken).ConfigureAwait(false);
+            return answer.IsSuccessStatusCode;
+        }
+        catch (Exception e) when (e is HttpRequestException or TaskCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return false;
+        }
+    }
 
     /// <summary>Asks again every few milliseconds until nothing is missing.</summary>
     /// <param name="findMissing">Says what is still missing; null when nothing is.</param>
@@ -102,7 +120,11 @@ internal sealed class PlaygroundRun : IDisposable
         WaitsFor = null;
     }
 
-    public void Dispose() => _gate.Dispose();
+    public void Dispose()
+    {
+        _gate.Dispose();
+        _http?.Dispose();
+    }
 
     private static PgClusterException Ended(string name, string logFile) =>
         new(Reason.PlaygroundFailed, $"{name} ended while the playground was being made. Its log says:\n{LogTail.Read(logFile)}") { Target = name };

@@ -33,6 +33,12 @@ internal sealed record PlaygroundState
     /// <summary>Every commit waits for one standby.</summary>
     public required bool Synchronous { get; init; }
 
+    /// <summary>The superuser's password. Null where none is asked for: on hosts that this machine has no way to, and in a playground of the first release.</summary>
+    public string? Password { get; init; }
+
+    /// <summary>True when etcd and the agents want its certificate.</summary>
+    public bool Tls { get; init; }
+
     /// <summary>The members of etcd.</summary>
     public required IReadOnlyList<EtcdMember> Etcd { get; init; }
 

@@ -22,13 +22,14 @@ internal sealed class PoolerCheck(PlaygroundRun run)
         return null;
     }
 
-    private static async Task<string?> FindRefusalAsync(PlaygroundState.Pooler pooler, CancellationToken cancellationToken)
+    private async Task<string?> FindRefusalAsync(PlaygroundState.Pooler pooler, CancellationToken cancellationToken)
     {
         var builder = new NpgsqlSlimDataSourceBuilder(new NpgsqlConnectionStringBuilder
         {
             Host = pooler.Host,
             Port = pooler.Port,
             Username = PlaygroundFiles.AppUser,
+            Password = PlaygroundAccess.PasswordOf(run.State, PlaygroundFiles.AppUser),
             Database = PlaygroundFiles.AppDatabase,
             Pooling = false,
             Timeout = 2,

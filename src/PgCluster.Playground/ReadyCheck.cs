@@ -49,6 +49,7 @@ internal sealed class ReadyCheck(PlaygroundRun run, bool usesSlots) : IAsyncDisp
             DataDirectory = run.Paths.Data(server.Name),
             BinDirectory = run.Programs.PostgresBin,
             LogFile = run.Paths.ServerLog(server.Name),
+            PassFile = run.Paths.Passwords,
             ReplicationUser = PlaygroundFiles.ReplicationUser,
         },
         run.Time,

@@ -58,7 +58,18 @@ internal sealed class ServerTemplate(BaseDirectory home, PlaygroundPrograms prog
             new ProgramCommand("cp", ["-a", "--reflink=auto", template, target]) { Account = home.Account },
             Reason.PlaygroundFailed, Budget, time, cancellationToken).ConfigureAwait(false);
 
-    private async Task DeleteAsync(string path, CancellationToken cancellationToken) =>
+    /// <summary>A copy whose roles have a playground's passwords, and which asks for them: the origin of that playground's servers.</summary>
+    internal async Task CopyForAsync(PlaygroundState state, string template, string target, CancellationToken cancellationToken)
+    {
+        await CopyAsync(template, target, cancellationToken).ConfigureAwait(false);
+        home.Write(Path.Combine(target, "pg_hba.conf"), PlaygroundAccess.HostAccess(state));
+        if (state.Password is not null)
+        {
+            await RunAsync("postgres", ["--single", "-F", "-D", target, "-c", "exit_on_error=on", "postgres"], PlaygroundAccess.Statements(state), cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    internal async Task DeleteAsync(string path, CancellationToken cancellationToken) =>
         await ProgramRunner.RunCheckedAsync(
             new ProgramCommand("rm", ["-rf", path]) { Account = home.Account },
             Reason.PlaygroundFailed, Budget, time, cancellationToken).ConfigureAwait(false);

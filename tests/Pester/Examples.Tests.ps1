@@ -29,7 +29,7 @@ BeforeAll {
     # The application's database as the source, and for each example an empty target beside it.
     function New-DatabasePair {
         $primary = (Get-PgClusterNode | Where-Object Role -EQ 'Primary')
-        $server = "postgresql://postgres@$($primary.Host):$($primary.Port)"
+        $server = ($demo.Servers | Where-Object Name -EQ $primary.Name).Uri -replace '/[^/]*$'
         $script:targets++
         $null = psql -Xq -v ON_ERROR_STOP=1 "$server/postgres" -c "create database app_new$targets owner app"
         $null = psql -Xq -v ON_ERROR_STOP=1 "$server/app" -c 'set client_min_messages = error; create table if not exists orders (id int primary key); insert into orders values (1) on conflict do nothing'

@@ -28,6 +28,8 @@ BeforeAll {
         Remove-Item -Recurse -Force $server.DataDirectory
     }
 
+    # The new servers are to have no passwords.
+    [IO.File]::WriteAllText($playground.ConfigFile, [IO.File]::ReadAllText($playground.ConfigFile).Replace($playground.PasswordFile, ''))
     $env:ETCDCTL_API = '3'
     & etcdctl --endpoints $playground.EtcdEndpoints[0] del --prefix "/pgcluster/$name/" | Out-Null
     $asServer = if ((& id -u) -eq '0') { 'setpriv', '--reuid=postgres', '--regid=postgres', '--init-groups', '--' } else { @() }

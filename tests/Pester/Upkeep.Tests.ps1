@@ -93,7 +93,7 @@ Describe 'Restarting nodes' -Tag Cluster {
     It 'restarts what waits for it, the primary in place' {
         $primary = (Get-PgCluster).Primary
         foreach ($node in Get-PgClusterNode) {
-            $uri = "postgresql://postgres@$($node.Host):$($node.Port)/postgres"
+            $uri = ($playground.Servers | Where-Object Name -EQ $node.Name).Uri
             $null = psql -Xq -v ON_ERROR_STOP=1 $uri -c 'alter system set max_locks_per_transaction = 80' -c 'select pg_reload_conf()'
         }
 

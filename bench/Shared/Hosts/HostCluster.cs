@@ -125,11 +125,11 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
         var leaderTtl = PlaygroundFiles.With(Options.Settings, config).Leader.Ttl;
         config = config with { Tls = tls, Nodes = [.. config.Nodes.Select(node => node with { LogFile = Log("postgres-" + node.Name) })] };
         Write(ConfigFile, ConfigRenderer.Render(config, comments: true));
-        Write(Paths.UserList, PlaygroundFiles.UserList());
+        PlaygroundAccess.WritePasswords(_state, Paths, Write);
         foreach (var pooler in _state.Poolers)
         {
             // The file with its process id goes with the power, as one in /run does.
-            var template = PlaygroundFiles.PoolerTemplate(Paths, pooler, leaderTtl)
+            var template = PlaygroundFiles.PoolerTemplate(_state, Paths, pooler, leaderTtl)
                 .Replace(Paths.PoolerPidFile(pooler.Name), Path.Combine(Paths.Sockets, "pgbouncer.pid"), StringComparison.Ordinal);
             Write(Paths.PoolerTemplate(pooler.Name), template);
             Write(Paths.PoolerConfig(pooler.Name), PlaygroundFiles.Render(template, _state.Servers[0]));

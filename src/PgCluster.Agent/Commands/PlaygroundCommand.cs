@@ -18,7 +18,8 @@ internal static class PlaygroundCommand
         var nodes = new Option<int>("--nodes") { Description = "PostgreSQL servers.", DefaultValueFactory = _ => new PlaygroundOptions().Nodes };
         var members = new Option<int?>("--etcd-members") { Description = "Members of etcd: 1, 3 or 5; 1 when not given, with pacemaker 3." };
         var settings = new Option<string[]>("--set") { Description = "An option of its configuration, for example leader.ttl=3s; may be given several times." };
-        var up = new Command("up", "Makes a whole cluster on this machine; it outlives this command.") { name, manager, nodes, members, settings };
+        var tls = new Option<bool>("--tls") { Description = "Let etcd and the agents ask for a certificate: for a machine with other users." };
+        var up = new Command("up", "Makes a whole cluster on this machine; it outlives this command.") { name, manager, nodes, members, tls, settings };
         up.SetAction((parsed, cancellationToken) => LinuxOnly.RunAsync("playground", async () =>
         {
             var options = new PlaygroundOptions
@@ -27,6 +28,7 @@ internal static class PlaygroundCommand
                 Manager = parsed.GetValue(manager),
                 Nodes = parsed.GetValue(nodes),
                 EtcdMembers = parsed.GetValue(members),
+                Tls = parsed.GetValue(tls),
                 Settings = ReadSettings(parsed.GetValue(settings) ?? []),
                 AgentExecutable = OwnProgram.Path,
             };

@@ -33,6 +33,10 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
     [Parameter]
     public SwitchParameter Asynchronous { get; set; }
 
+    /// <summary>Let etcd and the agents ask for a certificate that only the playground's user has.</summary>
+    [Parameter]
+    public SwitchParameter Tls { get; set; }
+
     /// <summary>Options of its configuration by path, as in the file: @{ 'leader.ttl' = '3s' }.</summary>
     [Parameter]
     public Hashtable? Setting { get; set; }
@@ -54,12 +58,14 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
             Nodes = Nodes,
             EtcdMembers = EtcdMembers,
             Synchronous = !Asynchronous,
+            Tls = Tls,
             Settings = OptionTable.Read(Setting),
             AgentExecutable = ModuleFiles.Agent,
             ReadyTimeout = TimeoutSec is { } seconds ? TimeSpan.FromSeconds(seconds) : null,
         };
         var hosts = Manager == ClusterManager.Pacemaker ? $"{Nodes + 1} hosts with Pacemaker, " : "";
-        var change = $"Make playground '{Name}' below {manager.BaseDirectory}: {hosts}{Nodes} PostgreSQL servers, {options.EtcdMemberCount} etcd, {Nodes + 1} PgBouncer and their agents";
+        var change = $"Make playground '{Name}' below {manager.BaseDirectory}: {hosts}{Nodes} PostgreSQL servers, {options.EtcdMemberCount} etcd, {Nodes + 1} PgBouncer and their agents"
+            + (Tls ? "" : $". Without -Tls every user of this machine can write to its etcd, and so take over its servers{(Manager == ClusterManager.Pacemaker ? " and become root" : "")}");
         if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "New-PgPlayground")).Yes)
         {
             return;

@@ -48,6 +48,7 @@ internal static class HostScripts
     /// </summary>
     internal const string Start = """
         log=$1; shift
+        (umask 077; : >>"$log")
         setsid -- "$@" </dev/null >>"$log" 2>&1 &
         echo $!
         """;

@@ -106,7 +106,8 @@ internal static class PacemakerFiles
                             ("rep_mode", "sync"),
                             ("node_list", string.Join(' ', state.Servers.Select(server => server.Name))),
                             ("master_ip", string.Join(',', state.Servers.Select(server => server.Host))),
-                            ("primary_conninfo_opt", "target_session_attrs=primary connect_timeout=2 keepalives_idle=5 keepalives_interval=1 keepalives_count=3"),
+                            ("primary_conninfo_opt", "target_session_attrs=primary connect_timeout=2 keepalives_idle=5 keepalives_interval=1 keepalives_count=3"
+                                + (state.Password is null ? "" : $" passfile={paths.Cluster.Passwords}")),
                             ("repuser", PlaygroundFiles.ReplicationUser),
                             ("tmpdir", paths.TemporaryDirectory),
                             ("logfile", paths.ServerLog)),

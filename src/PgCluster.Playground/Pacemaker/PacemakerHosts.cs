@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Net;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
 using PgCluster.Playground.Hosts;
@@ -51,6 +50,8 @@ internal sealed partial class PacemakerHosts
             CreatedAt = network.Time.GetUtcNow(),
             Manager = ClusterManager.Pacemaker,
             Synchronous = true,
+            Password = options.Password,
+            Tls = options.Tls,
             Servers = [],
             Etcd = [],
             Poolers = [],
@@ -75,7 +76,7 @@ internal sealed partial class PacemakerHosts
     internal string ConfigFile => Paths.Cluster.Config;
 
     /// <summary>libpq URI of the application's PgBouncer.</summary>
-    internal string ClientUri => PlaygroundFiles.ClientUri(State.Poolers[^1]);
+    internal string ClientUri => PlaygroundAccess.ClientUri(State, State.Poolers[^1]);
 
     internal NamespaceHost Host(string node) => DatabaseHosts.Single(host => host.Name == node);
 
@@ -90,14 +91,18 @@ internal sealed partial class PacemakerHosts
         PacemakerPrograms.Check();
         Paths.Cluster.Validate();
         _home.Prepare();
-        var template = await new ServerTemplate(_home, _programs, Network.Time).GetAsync(progress, cancellationToken).ConfigureAwait(false);
+        var templates = new ServerTemplate(_home, _programs, Network.Time);
+        var template = await templates.GetAsync(progress, cancellationToken).ConfigureAwait(false);
         MakeShared();
         progress?.Report("Making the hosts");
         await AddHostsAsync(cancellationToken).ConfigureAwait(false);
         await WriteConfigurationAsync(cancellationToken).ConfigureAwait(false);
         AddUnits();
         progress?.Report("Making the data directories");
-        await Task.WhenAll(DatabaseHosts.Select(host => PrepareAsync(host, template, cancellationToken))).ConfigureAwait(false);
+        var origin = Paths.Cluster.Of("origin");
+        await templates.CopyForAsync(State, template, origin, cancellationToken).ConfigureAwait(false);
+        await Task.WhenAll(DatabaseHosts.Select(host => PrepareAsync(host, origin, cancellationToken))).ConfigureAwait(false);
+        await templates.DeleteAsync(origin, cancellationToken).ConfigureAwait(false);
         progress?.Report("Starting Corosync and Pacemaker");
         await Task.WhenAll(DatabaseHosts.Append(Application).Select(host => StartUnitsAsync(host, cancellationToken))).ConfigureAwait(false);
     }
@@ -184,24 +189,19 @@ internal sealed partial class PacemakerHosts
 
     private async Task WriteConfigurationAsync(CancellationToken cancellationToken)
     {
-        using var authority = new CertificateAuthority(Network.Time, $"playground {State.Name}");
-        var (certificate, key) = authority.Issue("host", [.. Network.Hosts.Select(host => IPAddress.Parse(host.Address))]);
-        var tls = new TlsConfig { CaFile = Paths.Cluster.Of("ca.crt"), CertFile = Paths.Cluster.Of("host.crt"), KeyFile = Paths.Cluster.Of("host.key") };
-        Write(tls.CaFile, authority.Certificate);
-        Write(tls.CertFile, certificate);
-        DurableFile.Write(tls.KeyFile, key, UnixFileMode.UserRead | UnixFileMode.UserWrite, _account);
+        PlaygroundAccess.WriteCertificates(State, Paths.Cluster, Network.Time, Write);
         var config = PlaygroundFiles.Cluster(State, Paths.Cluster, _programs);
         config = PlaygroundFiles.With(_options.Settings, config with
         {
-            Tls = tls,
+            Tls = PlaygroundAccess.Certificates(Paths.Cluster),
             Nodes = [.. config.Nodes.Select(node => node with { DataDirectory = Paths.DataDirectory, LogFile = Paths.ServerLog })],
         });
         Write(ConfigFile, ConfigRenderer.Render(config, comments: true));
-        Write(Paths.Cluster.UserList, PlaygroundFiles.UserList());
+        PlaygroundAccess.WritePasswords(State, Paths.Cluster, Write);
         foreach (var pooler in State.Poolers)
         {
             // The file with its process id goes with the power, as one in /run does.
-            var template = PlaygroundFiles.PoolerTemplate(Paths.Cluster, pooler, config.Leader.Ttl)
+            var template = PlaygroundFiles.PoolerTemplate(State, Paths.Cluster, pooler, config.Leader.Ttl)
                 .Replace(Paths.Cluster.PoolerPidFile(pooler.Name), Path.Combine(Paths.Cluster.Sockets, "pgbouncer.pid"), StringComparison.Ordinal);
             Write(Paths.Cluster.PoolerTemplate(pooler.Name), template);
             Write(Paths.Cluster.PoolerConfig(pooler.Name), PlaygroundFiles.Render(template, State.Servers[0]));
@@ -221,7 +221,6 @@ internal sealed partial class PacemakerHosts
         await host.RunAsync(new ProgramCommand("cp", ["-a", "--reflink=auto", template, Paths.DataDirectory]) { Account = _account, WorkingDirectory = "/" }, cancellationToken).ConfigureAwait(false);
         await host.WriteAsync(
             Path.Combine(Paths.DataDirectory, "postgresql.conf"), PlaygroundFiles.PostgresConf(State, Paths.Cluster, server), _account, "600", cancellationToken).ConfigureAwait(false);
-        await host.WriteAsync(Path.Combine(Paths.DataDirectory, "pg_hba.conf"), PlaygroundFiles.HostAccess(HostNetwork.Network), _account, "600", cancellationToken).ConfigureAwait(false);
         await host.WriteAsync(Path.Combine(PacemakerPaths.CorosyncDirectory, "corosync.conf"), PacemakerFiles.Corosync(State), null, "644", cancellationToken).ConfigureAwait(false);
 
         // Whoever is the first to come up begins with it; so do the others, and it is the same.
@@ -239,7 +238,7 @@ internal sealed partial class PacemakerHosts
         {
             if (State.Etcd.FirstOrDefault(member => member.Host == host.Address) is { } member)
             {
-                Add(member.Name, host, "etcd", _programs.Etcd, EtcdArguments.Of(State.Etcd, member, Path.Combine(host.Disk, "etcd"), State.Name));
+                Add(member.Name, host, "etcd", _programs.Etcd, EtcdArguments.Of(State.Etcd, member, Path.Combine(host.Disk, "etcd"), State.Name, State.Tls ? PlaygroundAccess.Certificates(Paths.Cluster) : null));
             }
 
             Add("pgbouncer-" + pooler.Name, host, "pgbouncer", _programs.PgBouncer, [Paths.Cluster.PoolerConfig(pooler.Name)]);
@@ -320,7 +319,7 @@ internal sealed partial class PacemakerHosts
         }
     }
 
-    private void Write(string path, string content) => DurableFile.Write(path, content, ReadableByAll, _account);
+    private void Write(string path, string content) => _home.Write(path, content);
 
     private static string NodeName(int number) => string.Create(CultureInfo.InvariantCulture, $"pg{number:00}");
 }

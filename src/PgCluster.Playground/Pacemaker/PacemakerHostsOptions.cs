@@ -24,6 +24,12 @@ internal sealed record PacemakerHostsOptions
     /// <summary>Options of the configuration, by path.</summary>
     internal IReadOnlyDictionary<string, string> Settings { get; init; } = new Dictionary<string, string>();
 
+    /// <inheritdoc cref="PlaygroundState.Password"/>
+    internal string? Password { get; init; }
+
+    /// <summary>True when etcd wants a certificate, as the agents always do.</summary>
+    internal bool Tls { get; init; }
+
     /// <summary>Size of each host's disk.</summary>
     internal int DiskMegabytes { get; init; } = 1536;
 }

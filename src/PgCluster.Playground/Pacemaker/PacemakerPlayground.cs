@@ -49,6 +49,8 @@ internal static class PacemakerPlayground
                 EtcdMembers = options.EtcdMemberCount,
                 Agents = launcher.StartsAgents,
                 AgentExecutable = options.AgentExecutable,
+                Password = run.State.Password,
+                Tls = run.State.Tls,
                 Settings = options.Settings,
             },
             run.Home);

@@ -16,6 +16,9 @@ public sealed partial class AgentRoleTests(RepairLab lab) : IClassFixture<Repair
     {
         await lab.WaitUntilSoundAsync();
         await lab.AskAsync(await lab.PrimaryAsync(), Statements().Match(await File.ReadAllTextAsync(Path.Combine(AppContext.BaseDirectory, "operations.md"), Token)).Groups["sql"].Value);
+        var password = Guid.NewGuid().ToString("N");
+        await lab.AskAsync(await lab.PrimaryAsync(), $"ALTER ROLE {Role} PASSWORD '{password}'");
+        await File.AppendAllTextAsync(lab.Info.PasswordFile, $"*:*:*:{Role}:{password}\n", Token);
         var user = new Dictionary<string, string?> { ["PGCLUSTER_POSTGRES_USER"] = Role, ["PGCLUSTER_POSTGRES_REPLICATION_USER"] = Role };
         foreach (var node in lab.Config.Nodes)
         {

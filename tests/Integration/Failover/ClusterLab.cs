@@ -33,6 +33,9 @@ public class ClusterLab : IAsyncLifetime
     /// <summary>False when commits wait for no standby.</summary>
     protected virtual bool Synchronous => true;
 
+    /// <summary>True when etcd and the agents want a certificate.</summary>
+    protected virtual bool Tls => false;
+
     public PlaygroundInfo Info { get; private set; } = null!;
 
     public ClusterConnection Cluster { get; private set; } = null!;
@@ -53,7 +56,7 @@ public class ClusterLab : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _manager = MakeManager();
-        var options = new PlaygroundOptions { Name = _name, Nodes = Nodes, AgentExecutable = TestAgent.Path, Settings = new Dictionary<string, string>(Settings.Append(new("agent.handoff_directory", "")).DistinctBy(s => s.Key)), Synchronous = Synchronous, ReadyTimeout = TimeSpan.FromMinutes(4) };
+        var options = new PlaygroundOptions { Name = _name, Nodes = Nodes, AgentExecutable = TestAgent.Path, Settings = new Dictionary<string, string>(Settings.Append(new("agent.handoff_directory", "")).DistinctBy(s => s.Key)), Synchronous = Synchronous, Tls = Tls, ReadyTimeout = TimeSpan.FromMinutes(4) };
         Info = await _manager.CreateAsync(options, null, CancellationToken.None);
         Cluster = ClusterConnection.Open(Info.ConfigFile);
         Loaded = ClusterConfiguration.Load(Info.ConfigFile, null);
@@ -249,7 +252,7 @@ public class ClusterLab : IAsyncLifetime
     public string ConnectionString(string pooler)
     {
         var uri = new Uri(Info.Poolers.Single(p => p.Name == pooler).Uri);
-        return $"Host={uri.Host};Port={uri.Port};Username={uri.UserInfo};Database={uri.AbsolutePath.Trim('/')};Pooling=false;No Reset On Close=true;"
+        return $"Host={uri.Host};Port={uri.Port};Username=app;Passfile={Info.PasswordFile};Database={uri.AbsolutePath.Trim('/')};Pooling=false;No Reset On Close=true;"
             + "Server Compatibility Mode=NoTypeLoading;Timeout=30;Command Timeout=60;Application Name=it";
     }
 

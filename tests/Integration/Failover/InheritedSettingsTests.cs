@@ -65,6 +65,7 @@ public sealed class InheritedSettingsTests(FastLeaderLab lab)
         {
             Host = "127.0.0.1",
             Port = lab.PortOf(node),
+            Passfile = lab.Info.PasswordFile,
             Username = lab.Config.Postgres.User,
             Database = lab.Config.Postgres.Database,
             Pooling = false,

@@ -140,7 +140,7 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
         // It connects anew by itself, to whichever server accepts writes.
         var nodes = lab.Config.Nodes;
         output = Path.Combine(Path.GetTempPath(), $"it-{Guid.NewGuid():n}.changes");
-        var where = $"host={string.Join(',', nodes.Select(n => n.Host))} port={string.Join(',', nodes.Select(n => n.Port))} user=postgres dbname=postgres target_session_attrs=read-write";
+        var where = $"host={string.Join(',', nodes.Select(n => n.Host))} port={string.Join(',', nodes.Select(n => n.Port))} user=postgres passfile={lab.Info.PasswordFile} dbname=postgres target_session_attrs=read-write";
         return System.Diagnostics.Process.Start(Path.Combine(PostgresBinaries.Find(null), "pg_recvlogical"),
             ["--dbname", where, "--slot", Slot, "--create-slot", "--plugin", "test_decoding", "--start", "--file", output, "--status-interval", "1", "--fsync-interval", "1"]);
     }
@@ -195,7 +195,7 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
     {
         var leader = await lab.PrimaryAsync();
         var primary = lab.Config.Nodes.FirstOrDefault(n => n.Name == leader) ?? lab.Config.Nodes[0];
-        await using var connection = new NpgsqlConnection($"Host={primary.Host};Port={primary.Port};Username=postgres;Database=postgres;Pooling=false;Timeout=5");
+        await using var connection = new NpgsqlConnection($"Host={primary.Host};Port={primary.Port};Passfile={lab.Info.PasswordFile};Username=postgres;Database=postgres;Pooling=false;Timeout=5");
         await connection.OpenAsync(CancellationToken.None);
         await using var command = new NpgsqlCommand(sql, connection);
         return (await command.ExecuteScalarAsync(CancellationToken.None))?.ToString();

@@ -89,7 +89,7 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
         await lab.WaitForListAsync(primary, "one standby is named", l => l.Count == 1);
         await using var session = new NpgsqlConnection(string.Create(
             CultureInfo.InvariantCulture,
-            $"Host=127.0.0.1;Port={lab.PortOf(node)};Username={lab.Config.Postgres.User};Database={lab.Config.Postgres.Database};Pooling=false;Application Name=a report;Server Compatibility Mode=NoTypeLoading"));
+            $"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username={lab.Config.Postgres.User};Database={lab.Config.Postgres.Database};Pooling=false;Application Name=a report;Server Compatibility Mode=NoTypeLoading"));
         await session.OpenAsync(Token);
 
         var suspension = await SuspendAsync(new NodeSuspensionRequest { Node = node, Drain = true, DrainTimeout = TimeSpan.FromSeconds(1), Why = "a new disk", Actor = "it@here" });

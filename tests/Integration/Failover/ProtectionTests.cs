@@ -82,7 +82,7 @@ public sealed class ProtectionTests(ProtectionLab lab) : IClassFixture<Protectio
     private async Task<double> LongestWaitAsync(string primary)
     {
         await using var connection = new NpgsqlConnection(
-            $"Host=127.0.0.1;Port={lab.PortOf(primary)};Username=postgres;Database=postgres;Pooling=false;Server Compatibility Mode=NoTypeLoading");
+            $"Host=127.0.0.1;Port={lab.PortOf(primary)};Passfile={lab.Info.PasswordFile};Username=postgres;Database=postgres;Pooling=false;Server Compatibility Mode=NoTypeLoading");
         await connection.OpenAsync(Token);
         await using var command = new NpgsqlCommand(
             "SELECT coalesce(max(extract(epoch FROM clock_timestamp() - query_start)), 0)::float8 FROM pg_stat_activity WHERE wait_event = 'SyncRep'", connection);

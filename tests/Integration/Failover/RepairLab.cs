@@ -24,7 +24,7 @@ public sealed class RepairLab : ClusterLab
     {
         await using var connection = new NpgsqlConnection(string.Create(
             CultureInfo.InvariantCulture,
-            $"Host=127.0.0.1;Port={PortOf(node)};Username={Config.Postgres.User};Database={Config.Postgres.Database};Pooling=false;Server Compatibility Mode=NoTypeLoading"));
+            $"Host=127.0.0.1;Port={PortOf(node)};Passfile={Info.PasswordFile};Username={Config.Postgres.User};Database={Config.Postgres.Database};Pooling=false;Server Compatibility Mode=NoTypeLoading"));
         await connection.OpenAsync(Token);
         await using var command = new NpgsqlCommand(sql, connection);
         var answer = await command.ExecuteScalarAsync(Token);

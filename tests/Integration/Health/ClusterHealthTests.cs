@@ -176,7 +176,7 @@ public sealed class ClusterHealthTests(ClusterLab lab)
 
     private async Task ExecuteAsync(string node, string sql)
     {
-        await using var connection = new NpgsqlConnection($"Host=127.0.0.1;Port={lab.PortOf(node)};Username={lab.Config.Postgres.User};Database={lab.Config.Postgres.Database};Pooling=false");
+        await using var connection = new NpgsqlConnection($"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username={lab.Config.Postgres.User};Database={lab.Config.Postgres.Database};Pooling=false");
         await connection.OpenAsync(Token);
         await using var command = new NpgsqlCommand(sql, connection);
         await command.ExecuteNonQueryAsync(Token);

@@ -62,7 +62,7 @@ public sealed class AdoptionTests(AdoptionLab lab) : IClassFixture<AdoptionLab>
 
     private async Task<string> QueryAsync(string node, string sql)
     {
-        await using var connection = new NpgsqlConnection($"Host=127.0.0.1;Port={lab.PortOf(node)};Username=postgres;Database=postgres;Pooling=false");
+        await using var connection = new NpgsqlConnection($"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username=postgres;Database=postgres;Pooling=false");
         await connection.OpenAsync(Token);
         await using var command = new NpgsqlCommand(sql, connection);
         return await command.ExecuteScalarAsync(Token) as string ?? "";

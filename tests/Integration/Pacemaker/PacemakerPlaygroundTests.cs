@@ -36,7 +36,7 @@ public sealed class PacemakerPlaygroundTests : IAsyncDisposable
     {
         PacemakerLab.SkipUnlessPossible();
         var name = _lab.NewName();
-        var options = new PlaygroundOptions { Name = name, Manager = ClusterManager.Pacemaker, AgentExecutable = TestAgent.Path, ReadyTimeout = TimeSpan.FromMinutes(6) };
+        var options = new PlaygroundOptions { Name = name, Manager = ClusterManager.Pacemaker, AgentExecutable = TestAgent.Path, Tls = true, ReadyTimeout = TimeSpan.FromMinutes(6) };
 
         var mounts = await File.ReadAllTextAsync("/proc/self/mounts", Token);
         var made = await _lab.Manager(_ => new AgentLauncher(null)).CreateAsync(options, null, Token);
@@ -99,7 +99,8 @@ public sealed class PacemakerPlaygroundTests : IAsyncDisposable
         {
             Host = parts.Host,
             Port = parts.Port,
-            Username = parts.UserInfo,
+            Username = parts.UserInfo.Split(':')[0],
+            Password = parts.UserInfo.Split(':')[1],
             Database = parts.AbsolutePath.Trim('/'),
             Pooling = false,
         }.ConnectionString);

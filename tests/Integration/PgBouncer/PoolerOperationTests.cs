@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Adapters;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
@@ -87,7 +88,7 @@ public sealed class PoolerOperationTests(ClusterLab lab)
     private async Task SetAsync(string pooler, string setting, double value)
     {
         var config = lab.Config.Poolers.Single(p => p.Name == pooler);
-        await using var connection = await WireConnection.OpenAsync(new PgBouncerAddress(config.SocketDirectory, config.Port), config.User, "", "pgbouncer", Token);
+        await using var connection = await WireConnection.OpenAsync(new PgBouncerAddress(config.SocketDirectory, config.Port), config.User, SecretFile.ReadOrEmpty(config.PasswordFile), "pgbouncer", Token);
         var answers = await connection.QueryAllAsync([string.Create(CultureInfo.InvariantCulture, $"SET {setting} = '{value}'")], Token);
         answers[0].ThrowIfError();
     }

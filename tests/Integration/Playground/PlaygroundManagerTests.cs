@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Runtime.Versioning;
 using Npgsql;
+using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Playground;
 
@@ -44,6 +45,19 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
         var sync = await QueryAsync(info.Servers[0].Uri, "SELECT string_agg(sync_state, ',' ORDER BY application_name) FROM pg_stat_replication");
         Assert.Equal((nodes, synchronous) switch { (3, true) => "sync,potential", (2, false) => "async", _ => "" }, sync);
         Assert.Equal("on,on", await QueryAsync(info.Servers[0].Uri, "SELECT current_setting('fsync') || ',' || current_setting('wal_log_hints')"));
+
+        // Whoever has seen the application's URI is no superuser, and nothing that would make one can be read by others.
+        var password = new Uri(info.Servers[0].Uri).UserInfo.Split(':')[1];
+        foreach (var uri in info.Servers.Select(server => server.Uri).Append(info.ClientUri))
+        {
+            var guess = new UriBuilder(info.ClientUri) { UserName = "postgres", Port = new Uri(uri).Port }.ToString();
+            Assert.Contains("authentication failed", (await Assert.ThrowsAsync<PostgresException>(() => QueryAsync(guess, "SELECT 1"))).Message, StringComparison.Ordinal);
+        }
+
+        var secrets = Directory.GetFiles(info.Path).Where(file => File.ReadAllText(file).Contains(password, StringComparison.Ordinal)).ToList();
+        Assert.Contains(info.PasswordFile, secrets);
+        Assert.All(
+            secrets.Concat(info.Processes.Select(process => process.LogFile)).Append(new PlaygroundPaths(info.Path).Sockets), path => Assert.False(PasswordFile.IsOpenToOthers(path), path));
 
         // Another process, later.
         var again = await _lab.Manager().GetAsync(name, Token);
@@ -104,6 +118,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
     {
         var both = await Task.WhenAll(CreateAsync(), CreateAsync());
         Assert.Empty(both[0].Processes.Select(p => p.Pid).Intersect(both[1].Processes.Select(p => p.Pid)));
+        Assert.NotEqual(new Uri(both[0].ClientUri).UserInfo, new Uri(both[1].ClientUri).UserInfo);
         await QueryAsync(both[0].ClientUri, "CREATE TABLE only_here (id int)");
         await _lab.Manager().RemoveAsync(both[0].Name, null, Token);
         _lab.AssertGone(both[0].Name, both[0].Processes.Select(process => process.Pid));
@@ -345,7 +360,8 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
         {
             Host = parts.Host,
             Port = parts.Port,
-            Username = parts.UserInfo,
+            Username = parts.UserInfo.Split(':')[0],
+            Password = parts.UserInfo.Split(':')[1],
             Database = parts.AbsolutePath.Trim('/'),
             Pooling = false,
         }.ConnectionString);

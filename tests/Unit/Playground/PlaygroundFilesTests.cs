@@ -89,7 +89,7 @@ public sealed class PlaygroundFilesTests
     [Fact]
     public void The_first_ini_leads_to_the_first_primary()
     {
-        var template = PlaygroundFiles.PoolerTemplate(Paths, State.Poolers[1], TimeSpan.FromSeconds(3));
+        var template = PlaygroundFiles.PoolerTemplate(State, Paths, State.Poolers[1], TimeSpan.FromSeconds(3));
         Assert.Contains("tcp_user_timeout = 2250\n", template, StringComparison.Ordinal);
         Assert.Contains("app = host={{.Host}} port={{.Port}} dbname={{.Database}}\n", template, StringComparison.Ordinal);
         Assert.Contains("ignore_startup_parameters = extra_float_digits\n", template, StringComparison.Ordinal);

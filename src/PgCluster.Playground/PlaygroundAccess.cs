@@ -1,0 +1,68 @@
+using System.Net;
+using System.Security.Cryptography;
+using System.Text;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Configuration;
+
+namespace PgCluster.Playground;
+
+/// <summary>What keeps the machine's other users out of a playground: its passwords and certificates, and the files that have them.</summary>
+internal static class PlaygroundAccess
+{
+    private const string Superuser = "postgres";
+    private const string ConsoleUser = "pgbouncer";
+
+    private static readonly string[] Roles = [Superuser, PlaygroundFiles.ReplicationUser, PlaygroundFiles.AppUser];
+
+    internal static string NewPassword() => RandomNumberGenerator.GetHexString(32, lowercase: true);
+
+    /// <summary>libpq URI of a pooler's clients.</summary>
+    internal static string ClientUri(PlaygroundState state, PlaygroundState.Pooler pooler) => Uri(state, PlaygroundFiles.AppUser, pooler.Host, pooler.Port);
+
+    /// <summary>libpq URI of a server's superuser.</summary>
+    internal static string ServerUri(PlaygroundState state, PlaygroundState.Server server) => Uri(state, Superuser, server.Host, server.Port);
+
+    /// <summary>The application's is another one: its URI is shown and handed to programs, and must make nobody a superuser.</summary>
+    internal static string? PasswordOf(PlaygroundState state, string role) => role == PlaygroundFiles.AppUser && state.Password is { } password
+        ? Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(password)), 0, 12)
+        : state.Password;
+
+    /// <summary>How servers and poolers ask who comes.</summary>
+    internal static string Method(PlaygroundState state) => state.Password is null ? "trust" : "scram-sha-256";
+
+    /// <summary>Statements that give the roles their passwords. Nobody guesses a random one, so further rounds would only slow every login.</summary>
+    internal static string Statements(PlaygroundState state) =>
+        string.Concat(Roles.Select(role => $"ALTER ROLE {role} PASSWORD '{ScramVerifier.Of(PasswordOf(state, role)!, iterations: 1)}'\n"));
+
+    /// <summary>pg_hba.conf. The sockets lie where only the servers' user gets.</summary>
+    internal static string HostAccess(PlaygroundState state) =>
+        $"local all all trust\nlocal replication all trust\nhost all all all {Method(state)}\nhost replication all all {Method(state)}\n";
+
+    /// <summary>Writes the password files of libpq, of PgBouncer and of its console.</summary>
+    internal static void WritePasswords(PlaygroundState state, PlaygroundPaths paths, Action<string, string> write)
+    {
+        write(paths.UserList, string.Concat(new[] { PlaygroundFiles.AppUser, Superuser, ConsoleUser }.Select(role => $"\"{role}\" \"{PasswordOf(state, role)}\"\n")));
+        if (state.Password is not null)
+        {
+            write(paths.Passwords, string.Concat(Roles.Append(ConsoleUser).Select(role => $"*:*:*:{role}:{PasswordOf(state, role)}\n")));
+            write(paths.ConsolePassword, state.Password + "\n");
+        }
+    }
+
+    /// <summary>Where its certificates are.</summary>
+    internal static TlsConfig Certificates(PlaygroundPaths paths) => new() { CaFile = paths.Of("ca.crt"), CertFile = paths.Of("host.crt"), KeyFile = paths.Of("host.key") };
+
+    /// <summary>Writes one certificate for all its hosts, of an authority that signs no other.</summary>
+    internal static void WriteCertificates(PlaygroundState state, PlaygroundPaths paths, TimeProvider time, Action<string, string> write)
+    {
+        using var authority = new CertificateAuthority(time, $"playground {state.Name}");
+        var (certificate, key) = authority.Issue("host", [.. state.Poolers.Select(pooler => IPAddress.Parse(pooler.Host)).Except([IPAddress.Loopback])]);
+        var files = Certificates(paths);
+        write(files.CaFile, authority.Certificate);
+        write(files.CertFile, certificate);
+        write(files.KeyFile, key);
+    }
+
+    private static string Uri(PlaygroundState state, string role, string host, int port) =>
+        $"postgresql://{role}{(PasswordOf(state, role) is { } password ? ":" + password : "")}@{PlaygroundFiles.Address(host, port)}/{PlaygroundFiles.AppDatabase}";
+}
