@@ -45,8 +45,14 @@ internal static partial class SuperviseHost
             var attempt = handoff.Next;
             var members = await ReadMembersAsync(store, log, signals.Token).ConfigureAwait(false);
             var membership = new ClusterMembership(loaded.Config, members);
-            if (membership.Config.Nodes.FirstOrDefault(n => n.Name == membership.Config.NodeNamed(nodeName)) is { } self)
+            if (membership.Config.Nodes.FirstOrDefault(n => n.Name == membership.Config.NodeNamed(nodeName)) is { } member)
             {
+                var self = MemberRule.WithOwnPaths(loaded.Config, member, directory => File.Exists(Path.Combine(directory, "PG_VERSION")));
+                if (self != member)
+                {
+                    LogOwnPaths(log, member.DataDirectory, member.LogFile, self.DataDirectory, self.LogFile);
+                }
+
                 await parts.UseAsync(membership.Config, self).ConfigureAwait(false);
                 if (await RunAsync(loaded.File, self, membership, store, parts, handoff, attempt, time, logs, signals.Token).ConfigureAwait(false))
                 {
@@ -234,4 +240,7 @@ internal static partial class SuperviseHost
 
     [LoggerMessage(5003, LogLevel.Warning, "The cluster's nodes are those of the file until etcd answers: {Error}")]
     private static partial void LogNotRead(ILogger logger, string error);
+
+    [LoggerMessage(5005, LogLevel.Warning, "etcd names data_directory '{Data}' and log_file '{Log}'; this agent takes '{OwnData}' and '{OwnLog}'. To change them, change its configuration file")]
+    private static partial void LogOwnPaths(ILogger logger, string data, string log, string ownData, string ownLog);
 }

@@ -31,5 +31,5 @@ internal sealed class HealthGauges(HealthMonitor monitor, HealthWatch watch, Clu
         text.Gauge("pgcluster_health_votes_needed", "Votes that make a node healthy.", consensus.Needed);
     }
 
-    private static string Of(NodeConfig node) => $",peer=\"{node.Name}\"";
+    private static string Of(NodeConfig node) => "," + PrometheusText.Label("peer", node.Name);
 }

@@ -85,7 +85,7 @@ internal sealed class NodeEndpoints(
 
     private string Metrics()
     {
-        var text = new PrometheusText($"cluster=\"{cluster}\",node=\"{name}\"");
+        var text = new PrometheusText(PrometheusText.Label("cluster", cluster) + "," + PrometheusText.Label("node", name));
         var status = Status;
         text.Gauge("pgcluster_postgres_running", "1 when PostgreSQL accepts connections.", status?.State is NodeState.Running or NodeState.NotStreaming ? 1 : 0);
         text.Gauge("pgcluster_primary", "1 when this node runs as the primary.", status is { Role: NodeRole.Primary, State: NodeState.Running } ? 1 : 0);
@@ -100,7 +100,7 @@ internal sealed class NodeEndpoints(
         foreach (var pooler in poolers)
         {
             text.Gauge("pgcluster_pooler_paused", "1 while this process holds a pause of the pooler.",
-                pooler.Keeper.Status.State == PoolerState.Active ? 0 : 1, $",pooler=\"{pooler.Config.Name}\"");
+                pooler.Keeper.Status.State == PoolerState.Active ? 0 : 1, "," + PrometheusText.Label("pooler", pooler.Config.Name));
         }
 
         gauges.AddTo(text);

@@ -12,6 +12,10 @@ internal sealed class PrometheusText(string labels)
     private readonly StringBuilder _text = new();
     private string _metric = "";
 
+    /// <summary>name="value", whatever is in the value.</summary>
+    public static string Label(string name, string value) =>
+        $"{name}=\"{new StringBuilder(value).Replace(@"\", @"\\").Replace("\"", "\\\"").Replace("\n", @"\n")}\"";
+
     public void Gauge(string metric, string help, double value, string more = "")
     {
         if (metric != _metric)

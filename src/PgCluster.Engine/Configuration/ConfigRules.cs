@@ -19,16 +19,22 @@ public static class ConfigRules
             .. OperatorsWithoutCertificates(tls),
             .. AllOrNone(("etcd.cert_file", etcd.CertFile), ("etcd.key_file", etcd.KeyFile)),
             .. AllOrNone(("etcd.user", etcd.User), ("etcd.password_file", etcd.PasswordFile)),
-            .. Unique("nodes", config.Nodes.Select(node => node.Name)),
+            .. NodesApart(config),
             .. Unique("poolers", config.Poolers.Select(pooler => pooler.Name)),
-            .. OneSlotEach(config),
-            .. OneAddressEach(config, "host", node => new HostPort(node.Host, node.Port)),
-            .. OneAddressEach(config, "agent", node => node.Agent),
             .. PgcmAddresses(config),
             .. KnownNodes(config),
             .. SynchronousStandbys(config),
         ];
     }
+
+    /// <summary>Those of them that keep one node from being taken for another.</summary>
+    internal static IEnumerable<ConfigViolation> NodesApart(ClusterConfig config) =>
+    [
+        .. Unique("nodes", config.Nodes.Select(node => node.Name)),
+        .. OneSlotEach(config),
+        .. OneAddressEach(config, "host", node => new HostPort(node.Host, node.Port)),
+        .. OneAddressEach(config, "agent", node => node.Agent),
+    ];
 
     static IEnumerable<ConfigViolation> AllOrNone(params (string Path, string Value)[] options)
     {

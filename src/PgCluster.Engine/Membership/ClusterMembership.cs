@@ -31,6 +31,9 @@ public sealed class ClusterMembership
     /// <summary>Completes when <see cref="Config"/> is not the cluster's any more.</summary>
     public Task Changed => _changed.Task;
 
+    /// <summary>The records that are not in effect, each with why.</summary>
+    public IReadOnlyDictionary<string, string> Refused(Members now) => MemberRule.Refused(_file, now);
+
     /// <summary>Compares with what stands in the store now; false, and <see cref="Changed"/> completes, when the work has to begin anew.</summary>
     public bool IsCurrent(Members now)
     {

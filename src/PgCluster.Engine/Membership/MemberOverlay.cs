@@ -11,7 +11,10 @@ public static class MemberOverlay
     /// <summary>The configuration that is in effect. Nodes of the file keep their place; those that only the store has follow by name.</summary>
     /// <param name="file">What the file says.</param>
     /// <param name="members">What stands in the store.</param>
-    public static ClusterConfig Apply(ClusterConfig file, Members members)
+    public static ClusterConfig Apply(ClusterConfig file, Members members) => ApplyUnchecked(file, members.Without(MemberRule.Refused(file, members).Keys));
+
+    /// <summary>The same with the records that <see cref="MemberRule"/> refuses: to see what is wrong with them.</summary>
+    internal static ClusterConfig ApplyUnchecked(ClusterConfig file, Members members)
     {
         ArgumentNullException.ThrowIfNull(file);
         ArgumentNullException.ThrowIfNull(members);

@@ -14,6 +14,6 @@ public sealed record MembershipFacts(ClusterConfig File, Members Members, Cluste
     public ClusterConfig Config { get; } = MemberOverlay.Apply(File, Members);
 
     /// <summary>The configuration with one member as it is going to be.</summary>
-    public ClusterConfig With(string name, MemberRecord record) => MemberOverlay.Apply(File, new Members(
-        new Dictionary<string, MemberRecord>(Members.Records, StringComparer.Ordinal) { [name] = record }, Members.Revision));
+    public ClusterConfig With(string name, MemberRecord record) => MemberOverlay.ApplyUnchecked(File, new Members(
+        new Dictionary<string, MemberRecord>(Members.Without(MemberRule.Refused(File, Members).Keys).Records, StringComparer.Ordinal) { [name] = record }, Members.Revision));
 }

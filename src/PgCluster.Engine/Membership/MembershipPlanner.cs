@@ -13,7 +13,7 @@ public static class MembershipPlanner
     {
         ArgumentNullException.ThrowIfNull(facts);
         ArgumentNullException.ThrowIfNull(request);
-        PreflightCheck[] checks = [.. Common(facts), .. WellFormed(request), .. Free(facts.Config, request), .. Rules(facts.Config, facts.With(request.Name, RecordOf(request)))];
+        PreflightCheck[] checks = [.. Common(facts), .. WellFormed(request), .. Free(facts.Config, request), .. Paths(facts.File, request), .. Rules(facts.Config, facts.With(request.Name, RecordOf(request)))];
         var primary = facts.View.Primary?.Name;
         var others = string.Join(",", facts.Config.Nodes.Select(n => n.Name));
         var timing = facts.Config;
@@ -173,10 +173,20 @@ public static class MembershipPlanner
             HostPort.TryParse(request.Http) is null ? $"the HTTP address '{request.Http}' is not host:port" : null,
             request.DataDirectory.StartsWith('/') ? null : $"the data directory '{request.DataDirectory}' is no full path",
             request.Timeout > TimeSpan.Zero ? null : "the time it may take is not more than 0",
-        }.OfType<string>().ToArray();
+        }.OfType<string>().DefaultIfEmpty(MemberRule.MistakeIn(request.Name, RecordOf(request))).OfType<string>().ToArray();
         yield return wrong.Length == 0
             ? new("WellFormed", CheckStatus.Passed, "name, addresses and data directory are well formed")
             : new("WellFormed", CheckStatus.Failed, string.Join("; ", wrong), "correct it", Reason.InvalidArgument);
+    }
+
+    private static IEnumerable<PreflightCheck> Paths(ClusterConfig file, AddNodeRequest request)
+    {
+        if (MemberOverlay.New(request.Name, RecordOf(request)) is { } asked && MemberRule.WithOwnPaths(file, asked, _ => false) is var taken
+            && (taken.DataDirectory != asked.DataDirectory || (asked.LogFile.Length > 0 && taken.LogFile != asked.LogFile)))
+        {
+            yield return new("Paths", CheckStatus.Warning, $"an agent with this configuration file takes {taken.DataDirectory} and {(taken.LogFile.Length > 0 ? taken.LogFile : "the usual log")}: its file goes before etcd, and a log from etcd has to end in .log",
+                $"write data_directory and log_file into the file on {request.Name}");
+        }
     }
 
     private static IEnumerable<PreflightCheck> Free(ClusterConfig config, AddNodeRequest request)

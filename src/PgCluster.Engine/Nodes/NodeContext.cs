@@ -19,6 +19,7 @@ internal sealed class NodeContext : IDisposable
 {
     private readonly HealthWatch _consensus;
     private readonly ClusterMembership _membership;
+    private long _membersLogged;
     private readonly SemaphoreSlim _gate = new(1, 1);
     private readonly SemaphoreSlim _wake = new(0, 1);
     private volatile string? _stoppedFor;
@@ -162,7 +163,18 @@ internal sealed class NodeContext : IDisposable
     };
 
     /// <summary>True while the nodes that this agent began with are the cluster's.</summary>
-    public bool IsCurrent(Members members) => _membership.IsCurrent(members);
+    public bool IsCurrent(Members members)
+    {
+        if (Interlocked.Exchange(ref _membersLogged, members.Revision) != members.Revision)
+        {
+            foreach (var (name, why) in _membership.Refused(members))
+            {
+                NodeLog.MemberRefused(Logger, name, why);
+            }
+        }
+
+        return _membership.IsCurrent(members);
+    }
 
     /// <summary>Refuses to do anything to a server that is not this cluster's to command.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.ForeignServer"/>, <see cref="Reason.NotInitialized"/>.</exception>

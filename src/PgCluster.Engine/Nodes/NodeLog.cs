@@ -103,4 +103,7 @@ internal static partial class NodeLog
 
     [LoggerMessage(2051, LogLevel.Warning, "Logical slot {Slot} would be lost with a failover, for it cannot be marked: {Why}")]
     internal static partial void SlotNotMarked(ILogger logger, string slot, string why);
+
+    [LoggerMessage(2060, LogLevel.Warning, "/members/{Name} in etcd is left out: {Why}. Delete that key, and find out who wrote it")]
+    internal static partial void MemberRefused(ILogger logger, string name, string why);
 }

@@ -37,7 +37,7 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
     public async Task A_node_that_came_later_is_known_by_its_name_and_looked_at()
     {
         Assert.Equal((PrimaryChangeKind.Current, "pg01", 5L), Told(await NextAsync()));
-        Members(7, new StoreEntry(StoreKeys.Members + "pg04", new MemberRecord { Host = "h", Port = 5004, Agent = "h:1", Http = "h:2" }.ToJson(), 7, 7, 1));
+        Members(7, new StoreEntry(StoreKeys.Members + "pg04", new MemberRecord { Host = "h", Port = 5004, Agent = "h:6004", Http = "h:7004" }.ToJson(), 7, 7, 1));
         _events.Writer.TryWrite(new StoreEvent.Put(new StoreEntry(File.Etcd.PrimaryKey, "h:5004", 5, 8, 2)));
         Assert.Equal((PrimaryChangeKind.Changed, "pg04", 8L), Told(await NextAsync()));
 

@@ -209,7 +209,7 @@ public sealed class ClusterEventTranslatorTests
     [Fact]
     public void A_node_that_came_later_has_its_name()
     {
-        var member = new MemberRecord { Host = "h", Port = 5004, Agent = "h:1", Http = "h:2" }.ToJson();
+        var member = new MemberRecord { Host = "h", Port = 5004, Agent = "h:6004", Http = "h:7004" }.ToJson();
         _translator.Begin(Range(1, (Primary, "h:5001")), At(0));
         Assert.Empty(Put(2, 1, StoreKeys.Members + "pg04", member));
         Assert.Equal(["pg01", "pg02", "pg04"], _translator.Nodes.Select(n => n.Name));

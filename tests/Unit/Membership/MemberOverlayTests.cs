@@ -17,7 +17,7 @@ public sealed class MemberOverlayTests
     [Fact]
     public void A_member_that_no_file_has_follows_those_of_the_file()
     {
-        var config = MemberOverlay.Apply(File, With(("pg09", New), ("pg05", New with { Port = 5433, Weight = 3, NoFailover = true, FailureDomain = "z", LogFile = "/log" })));
+        var config = MemberOverlay.Apply(File, With(("pg09", New with { Agent = "10.0.0.9:8431" }), ("pg05", New with { Port = 5433, Weight = 3, NoFailover = true, FailureDomain = "z", LogFile = "/log" })));
 
         Assert.Equal(["pg01", "pg02", "pg05", "pg09"], config.Nodes.Select(n => n.Name));
         Assert.Equal(
@@ -102,6 +102,41 @@ public sealed class MemberOverlayTests
         Assert.Equal(9, members.Revision);
         Assert.Equal(["a"], members.Records.Keys);
         Assert.Equal(0, Members.From([]).Revision);
+    }
+
+    [Theory]
+    [InlineData("pg02", """{"weight":9,"host":"h\nhost all all all trust"}""", "host")]
+    [InlineData("pg02", """{"weight":9,"port":70000}""", "port")]
+    [InlineData("pg02", """{"weight":9,"agent":"nowhere"}""", "agent")]
+    [InlineData("pg02", """{"weight":9,"http":"h:0"}""", "http")]
+    [InlineData("pg02", """{"data_directory":"-D"}""", "data_directory")]
+    [InlineData("pg02", """{"data_directory":"/a\u0000"}""", "data_directory")]
+    [InlineData("pg02", """{"log_file":"/a\nb"}""", "log_file")]
+    [InlineData("pg02", """{"failure_domain":"\u001b[2J"}""", "failure_domain")]
+    [InlineData("a\"b", """{"host":"h","agent":"h:1","http":"h:2"}""", "name")]
+    [InlineData("PG01", """{"host":"h","agent":"h:1","http":"h:2"}""", "a name that no other has")]
+    [InlineData("pg09", """{"host":"10.0.0.1","agent":"h:1","http":"h:2"}""", "an address that no other node has")]
+    public void What_a_file_would_be_refused_for_is_left_out_as_a_whole(string name, string json, string why)
+    {
+        var members = With((name, MemberRecord.FromJson(json)!));
+
+        Assert.Equal(File, MemberOverlay.Apply(File, members));
+        Assert.Contains(why, MemberRule.Refused(File, members)[name], StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Of_two_at_one_address_the_earlier_stays() => Assert.Equal(
+        ["a"], MemberRule.Refused(File, Members.From([new StoreEntry("/members/a", New.ToJson(), 9, 9, 1), new StoreEntry("/members/b", New.ToJson(), 5, 5, 1)])).Keys);
+
+    [Theory]
+    [InlineData("/own", "/own.txt", "/new", "/new.log", "/own", "/own.txt")]
+    [InlineData("/own", "", "/used", "/home/.profile", "/used", "")]
+    [InlineData("", "", "/new", "/new.log", "/new", "/new.log")]
+    public void An_agent_takes_its_paths_from_its_own_file(string ownData, string ownLog, string data, string log, string expectedData, string expectedLog)
+    {
+        NodeConfig At(string directory, string file) => File.Nodes[0] with { DataDirectory = directory, LogFile = file };
+
+        Assert.Equal(At(expectedData, expectedLog), MemberRule.WithOwnPaths(File with { Nodes = [At(ownData, ownLog)] }, At(data, log), directory => directory == "/used"));
     }
 
     private static Members With(params (string Name, MemberRecord Record)[] members) => new(members.ToDictionary(m => m.Name, m => m.Record), 1);
