@@ -9,6 +9,9 @@ namespace PgCluster.Adapters.PgBouncer;
 /// <param name="Port">Its listen_port: also part of the socket's name.</param>
 public sealed record PgBouncerAddress(string Host, int Port)
 {
+    /// <summary>PEM file with the CA that has to vouch for it over TCP; empty to take whoever answers.</summary>
+    public string CaFile { get; init; } = "";
+
     /// <summary>True when <see cref="Host"/> is a directory.</summary>
     public bool IsSocket => Host.StartsWith('/');
 

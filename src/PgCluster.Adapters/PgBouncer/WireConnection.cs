@@ -6,6 +6,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Text;
+using PgCluster.Adapters.Grpc;
 
 namespace PgCluster.Adapters.PgBouncer;
 
@@ -47,7 +48,7 @@ internal sealed class WireConnection : IAsyncDisposable
     /// <summary>The server's end and this one's; null over a Unix socket.</summary>
     public (IPEndPoint Server, IPEndPoint Client)? Ends => _socket is { RemoteEndPoint: IPEndPoint server, LocalEndPoint: IPEndPoint client } ? (server, client) : null;
 
-    /// <summary>Opens one. Over TCP it is under TLS where the server has it, whoever the server is, as with libpq's sslmode=prefer.</summary>
+    /// <summary>Opens one. Over TCP it is under TLS where the server has it, whoever the server is, as with libpq's sslmode=prefer; with a CA as with verify-full.</summary>
     /// <exception cref="ServerErrorException">The server refused the login.</exception>
     /// <exception cref="IOException">Nothing listens there, or what does is no PostgreSQL.</exception>
     public static async Task<WireConnection> OpenAsync(
@@ -61,6 +62,10 @@ internal sealed class WireConnection : IAsyncDisposable
         try
         {
             return await OpenAsync(address, user, password, database, tls: true, cancellationToken).ConfigureAwait(false);
+        }
+        catch (TlsException exception) when (address.CaFile.Length > 0)
+        {
+            throw new IOException($"poolers.ca_file asks for TLS with a certificate of {address.CaFile} for {address.Host}: {exception.Message}", exception);
         }
         catch (TlsException exception)
         {
@@ -87,7 +92,7 @@ internal sealed class WireConnection : IAsyncDisposable
             connection._stream = new NetworkStream(socket, ownsSocket: false);
             if (tls)
             {
-                await connection.SecureAsync(address.Host, cancellationToken).ConfigureAwait(false);
+                await connection.SecureAsync(address, cancellationToken).ConfigureAwait(false);
             }
 
             await connection.StartAsync(user, password, database, cancellationToken).ConfigureAwait(false);
@@ -331,7 +336,7 @@ internal sealed class WireConnection : IAsyncDisposable
     }
 
     /// <summary>Asks for TLS, and goes on under it when the server agrees.</summary>
-    private async Task SecureAsync(string host, CancellationToken cancellationToken)
+    private async Task SecureAsync(PgBouncerAddress address, CancellationToken cancellationToken)
     {
         var request = new byte[8];
         BinaryPrimitives.WriteInt32BigEndian(request, request.Length);
@@ -348,12 +353,20 @@ internal sealed class WireConnection : IAsyncDisposable
 
         if (answer[0] == (byte)'S')
         {
-            // sslmode=prefer keeps listeners out, not impostors: the password is never sent as it is, unless the server asks for it.
+            // Without a CA it keeps listeners out, not impostors.
 #pragma warning disable CA5359
-            var secure = new SslStream(_stream, leaveInnerStreamOpen: false, (_, _, _, _) => true);
+            var options = address.CaFile.Length > 0
+                ? GrpcCertificates.ForClient(new GrpcTlsOptions(address.CaFile, null, null))
+                : new SslClientAuthenticationOptions { RemoteCertificateValidationCallback = (_, _, _, _) => true };
 #pragma warning restore CA5359
+            options.TargetHost = address.Host;
+            var secure = new SslStream(_stream, leaveInnerStreamOpen: false);
             _stream = secure;
-            await secure.AuthenticateAsClientAsync(new SslClientAuthenticationOptions { TargetHost = host }, cancellationToken).ConfigureAwait(false);
+            await secure.AuthenticateAsClientAsync(options, cancellationToken).ConfigureAwait(false);
+        }
+        else if (address.CaFile.Length > 0)
+        {
+            throw new TlsException(new IOException("it offers no TLS; set client_tls_sslmode there"));
         }
     }
 
@@ -375,6 +388,8 @@ internal sealed class WireConnection : IAsyncDisposable
             var (type, body) = await ReadMessageAsync(cancellationToken).ConfigureAwait(false);
             switch (type)
             {
+                case (byte)'Z' when scram is not null && !genuine:
+                    throw new FormatException("the server skipped its own proof of the password");
                 case (byte)'Z':
                     return;
                 case (byte)'E':

@@ -39,6 +39,9 @@ public sealed record LocalPostgresOptions
     /// <summary>Password file (libpq's passfile) for that user; none when empty.</summary>
     public string PassFile { get; init; } = "";
 
+    /// <summary>What the other nodes' servers have to prove.</summary>
+    public ServerProof Proof { get; init; } = new();
+
     /// <summary>How long a connection or a single look at the server may take.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(2);
 

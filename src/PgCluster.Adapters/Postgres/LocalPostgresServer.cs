@@ -515,7 +515,7 @@ public sealed partial class LocalPostgresServer : IPostgresServer
     internal string BuildConnectionInfo(string? existing, UpstreamAddress upstream)
     {
         var old = ConnectionInfo.TryParse(existing ?? "") ?? ConnectionInfo.Empty;
-        var wanted = old
+        var wanted = _options.Proof.AddTo(old, PostgresBinaries.ReadMajor(_options.DataDirectory))
             .With("application_name", _options.NodeName)
             .With("host", upstream.Host)
             .With("hostaddr", "") // it would win over host

@@ -28,7 +28,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
         _time = time;
         _logger = logger;
         var seconds = Math.Max(1, (int)Math.Ceiling(options.ConnectTimeout.TotalSeconds));
-        var builder = new NpgsqlSlimDataSourceBuilder(new NpgsqlConnectionStringBuilder
+        var settings = new NpgsqlConnectionStringBuilder
         {
             Host = options.Host,
             Port = options.Port,
@@ -55,8 +55,13 @@ internal sealed class PostgresConnection : IAsyncDisposable
             TcpKeepAlive = true,
             SslMode = SslMode.Allow,
             GssEncryptionMode = GssEncryptionMode.Disable,
-            RequireAuth = isElsewhere ? ClearText.RefusedByDriver : null,
-        }.ConnectionString);
+        };
+        if (isElsewhere)
+        {
+            options.Proof.Apply(ConnectionInfo.Empty, settings);
+        }
+
+        var builder = new NpgsqlSlimDataSourceBuilder(settings.ConnectionString);
         builder.EnableTransportSecurity();
 
         // Text, numbers and booleans only: nothing to ask pg_type about on each new connection.

@@ -125,6 +125,7 @@ public sealed class ServerProbe(ClusterConfig config, TimeProvider time) : IServ
             DataDirectory = node.DataDirectory,
             User = config.Postgres.User,
             Database = config.Postgres.Database,
+            Proof = ServerProof.Of(config.Postgres),
             ConnectTimeout = config.Postgres.ConnectTimeout,
         },
         time,

@@ -158,9 +158,10 @@ internal sealed class UpstreamLink
             ["PGPASSWORD"] = PasswordOf(info),
             ["PGOPTIONS"] = OwnSession.Options,
         };
-        if (!ClearText.IsAllowed(info))
+        if (_options.Proof.RequiredOf(info) is { } required)
         {
-            environment["PGREQUIREAUTH"] = ClearText.RefusedByLibpq;
+            // As a variable, which versions before 16 pass over; they would refuse the keyword.
+            environment["PGREQUIREAUTH"] = required;
         }
 
         var arguments = info.With("password", "").With("application_name", application).With("connect_timeout", "10");
@@ -177,8 +178,6 @@ internal sealed class UpstreamLink
 
     internal string Build(ConnectionInfo info, string database)
     {
-        // libpq's word for the machine's own certificates, by which the server's name is checked too (16 and later); the driver would look for a file of that name.
-        var bySystem = info["sslrootcert"] == "system";
         var builder = new NpgsqlConnectionStringBuilder
         {
             Host = Upstream.Host,
@@ -198,20 +197,8 @@ internal sealed class UpstreamLink
             TcpKeepAliveTime = 10,
             TcpKeepAliveInterval = 2,
             GssEncryptionMode = GssEncryptionMode.Disable,
-            RequireAuth = ClearText.IsAllowed(info) ? null : ClearText.RefusedByDriver,
-            SslMode = info["sslmode"] switch
-            {
-                "disable" => SslMode.Disable,
-                "require" => SslMode.Require,
-                "verify-ca" => SslMode.VerifyCA,
-                "verify-full" => SslMode.VerifyFull,
-                _ when bySystem => SslMode.VerifyFull,
-                _ => SslMode.Prefer,
-            },
-            RootCertificate = bySystem ? null : info["sslrootcert"],
-            SslCertificate = info["sslcert"],
-            SslKey = info["sslkey"],
         };
+        _options.Proof.Apply(info, builder);
         return builder.ConnectionString + ";Server Compatibility Mode=NoTypeLoading";
     }
 }

@@ -122,6 +122,7 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         Database = config.Postgres.Database,
         PassFile = config.Postgres.PasswordFile,
         ReplicationUser = config.Postgres.ReplicationUser,
+        Proof = ServerProof.Of(config.Postgres),
         ConnectTimeout = config.Postgres.ConnectTimeout,
         UpstreamElsewhere = config.Manager == ClusterManager.Pacemaker,
     };

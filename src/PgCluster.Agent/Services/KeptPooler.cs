@@ -110,5 +110,5 @@ internal sealed class KeptPooler : IAsyncDisposable
         await _console.DisposeAsync().ConfigureAwait(false);
     }
 
-    private static PgBouncerAddress AddressOf(PoolerConfig pooler) => new(pooler.SocketDirectory.Length > 0 ? pooler.SocketDirectory : pooler.Host, pooler.Port);
+    private static PgBouncerAddress AddressOf(PoolerConfig pooler) => new(pooler.SocketDirectory.Length > 0 ? pooler.SocketDirectory : pooler.Host, pooler.Port) { CaFile = pooler.CaFile };
 }

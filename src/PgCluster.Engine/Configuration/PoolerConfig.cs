@@ -24,6 +24,9 @@ public sealed record PoolerConfig
     /// <summary>File with the password of <see cref="User"/>; empty for none.</summary>
     public string PasswordFile { get; init; } = "";
 
+    /// <summary>PEM file with the CA of its certificate, for a console over TCP; empty to take whoever answers.</summary>
+    public string CaFile { get; init; } = "";
+
     /// <summary>Database name of the admin console.</summary>
     public string Database { get; init; } = "pgbouncer";
 

@@ -1,5 +1,18 @@
 namespace PgCluster.Engine.Configuration;
 
+/// <summary>How another node's server may ask for a password.</summary>
+public enum ServerAuthentication
+{
+    /// <summary>Not in clear text, unless its certificate has proven who it is.</summary>
+    Hashed,
+
+    /// <summary>By SCRAM, which proves that it knows the password too. One that asks for none is refused.</summary>
+    Scram,
+
+    /// <summary>In any way: for ldap and pam without certificates.</summary>
+    Any,
+}
+
 /// <summary>What all PostgreSQL servers of the cluster have in common.</summary>
 public sealed record PostgresConfig
 {
@@ -14,6 +27,12 @@ public sealed record PostgresConfig
 
     /// <summary>File with the password of <see cref="User"/>; empty for none.</summary>
     public string PasswordFile { get; init; } = "";
+
+    /// <summary>PEM file with the CA of the servers' certificates; empty where primary_conninfo says how they are checked.</summary>
+    public string CaFile { get; init; } = "";
+
+    /// <summary>How another node's server may ask for a password.</summary>
+    public ServerAuthentication Authentication { get; init; }
 
     /// <summary>Role standbys stream as.</summary>
     public string ReplicationUser { get; init; } = "postgres";

@@ -1,5 +1,6 @@
 using System.Net;
 using PgCluster.Adapters.Grpc;
+using PgCluster.Adapters.Process;
 using PgCluster.Playground;
 
 namespace PgCluster.Tests.Integration.Fixtures;
@@ -43,6 +44,20 @@ public sealed class TestCertificates : IDisposable
 
     internal IReadOnlyList<string> ControlArguments =>
         [$"--cacert={CaFile}", $"--cert={PathOf("client.crt")}", $"--key={PathOf("client.key")}"];
+
+    /// <summary>Puts ca.crt, server.crt and server.key where the servers' user reads them.</summary>
+    public GrpcTlsOptions CopyServerTo(string directory)
+    {
+        return new GrpcTlsOptions(Copy("ca.crt"), Copy("server.crt"), Copy("server.key"));
+
+        string Copy(string file)
+        {
+            var copy = Path.Combine(directory, file);
+            DurableFile.Write(copy, File.ReadAllText(PathOf(file)), UnixFileMode.UserRead | UnixFileMode.UserWrite);
+            (OsAccount.IsRoot ? OsAccount.Find("postgres") : null)?.Own(copy);
+            return copy;
+        }
+    }
 
     /// <inheritdoc/>
     public void Dispose() => Directory.Delete(_directory, recursive: true);

@@ -467,23 +467,6 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_server_elsewhere_that_asks_for_a_password_in_clear_text_gets_none_unless_an_operator_allows_it()
-    {
-        var options = await _lab.CreatePrimaryAsync("pg01");
-        await _lab.Open(options).StartAsync(Token);
-        await PostgresLab.QueryAsync(options, "CREATE ROLE ann SUPERUSER LOGIN PASSWORD 'hush'");
-        var access = Path.Combine(options.DataDirectory, "pg_hba.conf");
-        await File.WriteAllTextAsync(access, "host all ann all password\n" + await File.ReadAllTextAsync(access, Token), Token);
-        await PostgresLab.QueryAsync(options, "SELECT pg_reload_conf()");
-
-        var address = new UpstreamAddress("pg01", options.Host, options.Port);
-        UpstreamLink Link(string more) => new(options with { User = "ann", Password = "hush" }, address, $"host={options.Host} user=ann {more}");
-
-        await Assert.ThrowsAnyAsync<NpgsqlException>(() => Link("").OpenAsync(Token));
-        await using var allowed = await Link("require_auth=password").OpenAsync(Token);
-    }
-
-    [Fact]
     [Trait("Run", "all")]
     public async Task A_server_recovers_although_its_statistics_directory_is_gone_since_the_boot()
     {

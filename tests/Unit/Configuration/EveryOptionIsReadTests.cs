@@ -31,6 +31,8 @@ public sealed class EveryOptionIsReadTests
         ["postgres.user"] = ("\"manager\"", ""),
         ["postgres.database"] = ("\"manager\"", ""),
         ["postgres.password_file"] = ("\"/secret\"", ""),
+        ["postgres.ca_file"] = ("\"/ca.pem\"", ""),
+        ["postgres.authentication"] = ("\"scram\"", ""),
         ["postgres.replication_user"] = ("\"replicator\"", ""),
         ["postgres.connect_timeout"] = ("\"1s\"", ""),
         ["agent.probe_interval"] = ("\"250ms\"", ""),
@@ -107,6 +109,7 @@ public sealed class EveryOptionIsReadTests
         ["poolers.keeper"] = ("\"h:4\"", ""),
         ["poolers.user"] = ("\"admin\"", ""),
         ["poolers.password_file"] = ("\"/secret\"", ""),
+        ["poolers.ca_file"] = ("\"/ca.pem\"", ""),
         ["poolers.database"] = ("\"console\"", ""),
         ["poolers.socket_directory"] = ("\"/run/pgbouncer\"", ""),
         ["poolers.config_file"] = ("\"/pgbouncer.ini\"", ""),
@@ -243,7 +246,7 @@ public sealed class EveryOptionIsReadTests
     static string AsVariable(object value) => value switch
     {
         TimeSpan duration => DurationText.Format(duration),
-        ClusterManager or CrashPolicy or FailoverMode or WatchdogMode or SynchronousMode or SynchronousMethod => value.ToString()!.ToLowerInvariant(),
+        ClusterManager or CrashPolicy or FailoverMode or WatchdogMode or SynchronousMode or SynchronousMethod or ServerAuthentication => value.ToString()!.ToLowerInvariant(),
         QuorumRule.StrictMajority => "strict_majority",
         _ => value.ToString()!,
     };

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Tests.Unit.Postgres;
@@ -27,6 +28,12 @@ public sealed class PrimaryConnectionInfoTests
     [Fact]
     public void The_password_is_not_in_the_text_form() =>
         Assert.DoesNotContain("hush", (Options with { Password = "hush" }).ToString(), StringComparison.Ordinal);
+
+    [Theory]
+    [InlineData(15, null)]
+    [InlineData(16, "scram-sha-256")]
+    public void Asks_for_SCRAM_where_libpq_has_the_keyword(int major, string? expected) =>
+        Assert.Equal(expected, new ServerProof(Authentication: ServerAuthentication.Scram).AddTo(ConnectionInfo.Empty, major)["require_auth"]);
 
     private static async Task<string> BuildAsync(LocalPostgresOptions options, string? existing)
     {
