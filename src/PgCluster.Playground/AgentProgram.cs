@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 
 namespace PgCluster.Playground;
@@ -80,17 +81,30 @@ internal static class AgentProgram
             return path;
         }
 
-        // A native program stands alone, whatever else lies beside it; assemblies need each other.
-        var own = Path.Combine(copy, Path.GetFileName(path));
-        foreach (var command in new ProgramCommand[]
+        // By way of a directory of root's own: in the user's, root would follow that user's links.
+        // Not in TMPDIR, which may be closed to that user.
+        var staged = (await ProgramRunner.RunCheckedAsync(
+            new ProgramCommand("mktemp", ["-d", "/tmp/pgcluster-agent-XXXXXXXX"]), Reason.PlaygroundFailed, CopyBudget, time, cancellationToken).ConfigureAwait(false)).Trim();
+        try
         {
-            File.Exists(Path.ChangeExtension(path, ".dll")) ? new("cp", ["-rL", Path.GetDirectoryName(path)!, copy]) : new("install", ["-D", "-m", "0755", path, own]),
-            new("chown", ["-R", string.Create(CultureInfo.InvariantCulture, $"{account.UserId}:{account.GroupId}"), copy]),
-        })
+            PrivateDirectory.Create(copy, account);
+            foreach (var command in new ProgramCommand[]
+            {
+                // A native program stands alone, whatever else lies beside it; assemblies need each other.
+                new("cp", ["-rL", File.Exists(Path.ChangeExtension(path, ".dll")) ? Path.GetDirectoryName(path) + "/." : path, staged]),
+                new("chgrp", ["-R", account.GroupId.ToString(CultureInfo.InvariantCulture), staged]),
+                new("chmod", ["-R", "g=rX", staged]),
+                new("cp", ["-rT", staged, copy]) { Account = account, WorkingDirectory = "/" },
+            })
+            {
+                await ProgramRunner.RunCheckedAsync(command, Reason.PlaygroundFailed, CopyBudget, time, cancellationToken).ConfigureAwait(false);
+            }
+        }
+        finally
         {
-            await ProgramRunner.RunCheckedAsync(command, Reason.PlaygroundFailed, CopyBudget, time, cancellationToken).ConfigureAwait(false);
+            Directory.Delete(staged, recursive: true);
         }
 
-        return own;
+        return Path.Combine(copy, Path.GetFileName(path));
     }
 }

@@ -78,6 +78,8 @@ internal sealed class BaseDirectory
     {
         if (!OperatingSystem.IsWindows())
         {
+            // The base directory itself is where root has said.
+            using var rights = FileRights.At(path, path == Root ? null : Account);
             Directory.CreateDirectory(path, Shared);
             Account?.Own(path);
         }
@@ -94,7 +96,8 @@ internal sealed class BaseDirectory
         {
             try
             {
-                return new FileStream(Path.Combine(Root, name), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
+                using var rights = FileRights.Of(Account);
+                return new FileStream(Path.Combine(Root, name), FileMode.OpenOrCreate, Account is null ? FileAccess.ReadWrite : FileAccess.Read, FileShare.None);
             }
             catch (IOException) when (_time.GetElapsedTime(began) < LockTimeout)
             {

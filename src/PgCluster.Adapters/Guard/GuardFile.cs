@@ -101,13 +101,18 @@ internal sealed class GuardFile : IDisposable
         }
 
         // Shared by two processes, so without the lock that .NET would put on it.
-        var options = new FileStreamOptions { Mode = FileMode.OpenOrCreate, Access = FileAccess.ReadWrite, Share = FileShare.ReadWrite | FileShare.Delete };
-        if (!OperatingSystem.IsWindows())
+        var options = new FileStreamOptions { Mode = File.Exists(path) ? FileMode.Open : FileMode.CreateNew, Access = FileAccess.ReadWrite, Share = FileShare.ReadWrite | FileShare.Delete };
+        if (!OperatingSystem.IsWindows() && options.Mode == FileMode.CreateNew)
         {
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
         }
 
         using var stream = new FileStream(path, options);
+        if (OperatingSystem.IsLinux() && Path.GetFileName(new FileInfo(Posix.PathOf(stream)).LinkTarget) != Path.GetFileName(path))
+        {
+            throw new IOException($"'{path}' was replaced by a link while it was opened.");
+        }
+
         if (stream.Length < Size)
         {
             stream.Write(new byte[Size]);

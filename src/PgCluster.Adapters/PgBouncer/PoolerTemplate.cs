@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using PgCluster.Adapters.Process;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Switchover;
 using PgCluster.Engine.Topology;
@@ -70,6 +71,11 @@ public sealed class PoolerTemplate : IPoolerConfig
             // A link stays a link: what it leads to is replaced.
             var file = new FileInfo(_configFile);
             var path = file.LinkTarget is null ? file.FullName : file.ResolveLinkTarget(returnFinalTarget: true)!.FullName;
+            if (path != file.FullName && OsAccount.ToActAs(file.DirectoryName!) is { } user && OsAccount.OwnerOf(path) != user.UserId)
+            {
+                throw new IOException($"it is a link of user {user.UserId} to a file of somebody else, which root does not replace; if {path} is meant, name it in poolers.config_file");
+            }
+
             var bytes = new UTF8Encoding(encoderShouldEmitUTF8Identifier: false).GetBytes(text);
             if (!await IsAlreadyAsync(path, bytes, cancellationToken).ConfigureAwait(false))
             {
@@ -160,17 +166,17 @@ public sealed class PoolerTemplate : IPoolerConfig
             {
                 await stream.WriteAsync(bytes, cancellationToken).ConfigureAwait(false);
                 stream.Flush(flushToDisk: true);
-            }
-
-            if (!OperatingSystem.IsWindows())
-            {
-                var mode = File.Exists(path) ? File.GetUnixFileMode(path) : DefaultMode;
-                if (OperatingSystem.IsLinux() && File.Exists(path))
+                if (!OperatingSystem.IsWindows())
                 {
-                    FileOwner.Copy(path, temporary, othersMayRead: mode.HasFlag(UnixFileMode.OtherRead));
-                }
+                    // By the descriptor: whoever owns the directory can put a link in the place of the name.
+                    var mode = File.Exists(path) ? File.GetUnixFileMode(path) & ~(UnixFileMode.SetUser | UnixFileMode.SetGroup) : DefaultMode;
+                    if (OperatingSystem.IsLinux() && File.Exists(path))
+                    {
+                        FileOwner.Copy(path, Posix.PathOf(stream), othersMayRead: mode.HasFlag(UnixFileMode.OtherRead));
+                    }
 
-                File.SetUnixFileMode(temporary, mode);
+                    File.SetUnixFileMode(stream.SafeFileHandle, mode);
+                }
             }
 
             File.Move(temporary, path, overwrite: true);

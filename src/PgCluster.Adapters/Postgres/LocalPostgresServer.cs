@@ -827,8 +827,10 @@ public sealed partial class LocalPostgresServer : IPostgresServer
 
     private PgClusterException DiedStarting(int pid)
     {
+        // An error goes to callers and into etcd, and a log has the statements of clients.
         var log = LogTail.Read(_options.LogFile, _logOffset);
-        return Unavailable(string.Create(CultureInfo.InvariantCulture, $"ended while it was starting (postmaster {pid}){(StartFailure.Find(log) is { } why ? $": {why}" : "")}\nIts log says:\n{log}"));
+        PostgresLog.DiedStarting(_logger, _options.NodeName, log);
+        return Unavailable(string.Create(CultureInfo.InvariantCulture, $"ended while it was starting (postmaster {pid}){(StartFailure.Find(log) is { } why ? $": {why}" : "")}\nIts log is {_options.LogFile}"));
     }
 
     private PgClusterException Unavailable(string what, Exception? cause = null) =>

@@ -49,4 +49,7 @@ internal static partial class PostgresLog
 
     [LoggerMessage(3014, LogLevel.Information, "PostgreSQL of {Node}: what is unlogged in database {Database} is not known: {Why}")]
     internal static partial void NotEntered(ILogger logger, string node, string database, string why);
+
+    [LoggerMessage(3020, LogLevel.Warning, "PostgreSQL of {Node} ended while it was starting. Its log says: {Lines}")]
+    internal static partial void DiedStarting(ILogger logger, string node, string lines);
 }

@@ -7,6 +7,7 @@ internal static class PrivateDirectory
 {
     internal static void Create(string path, OsAccount? owner)
     {
+        using var rights = FileRights.At(path, owner);
         if (!OperatingSystem.IsWindows())
         {
             Directory.CreateDirectory(path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
@@ -18,6 +19,7 @@ internal static class PrivateDirectory
     /// <summary>Copies a file with its permissions; on disk when this returns. A link stays one.</summary>
     internal static void CopyFile(string from, string to, OsAccount? owner)
     {
+        using var rights = FileRights.Of(owner);
         File.Delete(to);
         if (new FileInfo(from).LinkTarget is { } target)
         {
@@ -26,10 +28,10 @@ internal static class PrivateDirectory
         else
         {
             File.Copy(from, to);
-            using var stream = new FileStream(to, FileMode.Open, FileAccess.ReadWrite);
-            stream.Flush(flushToDisk: true);
-        }
 
-        owner?.Own(to);
+            // A key may be read-only.
+            using var copy = File.OpenHandle(to);
+            RandomAccess.FlushToDisk(copy);
+        }
     }
 }

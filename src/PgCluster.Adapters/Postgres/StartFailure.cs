@@ -6,6 +6,9 @@ internal static class StartFailure
     private const string Fatal = "FATAL:";
     private const string Detail = "DETAIL:";
 
+    // The line before says what is wrong in it.
+    private const string BadFile = "configuration file";
+
     // What clients are told meanwhile.
     private const string NotYet = "the database system is";
 
@@ -17,6 +20,7 @@ internal static class StartFailure
         var at = Array.FindIndex(lines, line => After(line, Fatal) is { } message && !message.StartsWith(NotYet, StringComparison.Ordinal));
         return at < 0 ? null
             : at + 1 < lines.Length && After(lines[at + 1], Detail) is { } detail ? $"{After(lines[at], Fatal)}: {detail}"
+            : at > 0 && lines[at].Contains(BadFile, StringComparison.Ordinal) && After(lines[at - 1], "LOG:") is { } mistake ? $"{After(lines[at], Fatal)}: {mistake}"
             : After(lines[at], Fatal);
     }
 

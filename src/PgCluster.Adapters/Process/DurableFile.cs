@@ -97,6 +97,7 @@ public static class DurableFile
 
     private static void WriteBeside(string path, string content, UnixFileMode mode, OsAccount? owner, bool flush, Action<string> place)
     {
+        using var rights = FileRights.At(path, owner);
         var temporary = path + ".pgcluster-new";
         try
         {

@@ -36,7 +36,7 @@ public sealed record OsAccount(string Name, uint UserId, uint GroupId)
     public static uint OwnerOf(FileStream file)
     {
         ArgumentNullException.ThrowIfNull(file);
-        return OwnerOf(string.Create(CultureInfo.InvariantCulture, $"/proc/self/fd/{file.SafeFileHandle.DangerousGetHandle()}"));
+        return OwnerOf(Posix.PathOf(file));
     }
 
     /// <summary>User id this process acts with.</summary>

@@ -72,6 +72,9 @@ internal static partial class Posix
         }
     }
 
+    /// <summary>A link to an open file, whatever its name leads to by now.</summary>
+    internal static string PathOf(FileStream file) => FormattableString.Invariant($"/proc/self/fd/{file.SafeFileHandle.DangerousGetHandle()}");
+
     /// <summary>User and group id of a file's owner.</summary>
     internal static (uint UserId, uint GroupId) GetOwner(string path)
     {

@@ -283,7 +283,18 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         {
             if (OperatingSystem.IsLinux())
             {
-                System.IO.Directory.CreateDirectory(directory, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
+                // Orders and sockets lie there: one that is there already has to be as one that is made.
+                const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
+                var mode = System.IO.Directory.CreateDirectory(directory, Private).UnixFileMode;
+                if (OsAccount.OwnerOf(directory) is var owner and not 0 && owner != OsAccount.CurrentUserId)
+                {
+                    throw new IOException($"it belongs to user {owner}; run the daemon as that user, or remove the directory");
+                }
+
+                if (mode.HasFlag(UnixFileMode.OtherWrite))
+                {
+                    File.SetUnixFileMode(directory, Private);
+                }
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

@@ -280,6 +280,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var error = await Assert.ThrowsAsync<PgClusterException>(() => _lab.Open(options).StartAsync(Token));
         Assert.Equal(Reason.PostgresUnavailable, error.Reason);
         Assert.Contains("no_such_setting", error.Message, StringComparison.Ordinal);
+        Assert.Equal([$"Its log is {options.DataDirectory}.log."], error.Message.Split('\n')[1..]);
         Assert.True(Stopwatch.GetElapsedTime(began) < TimeSpan.FromSeconds(20));
     }
 

@@ -1,0 +1,69 @@
+using System.Runtime.InteropServices;
+
+namespace PgCluster.Adapters.Process;
+
+/// <summary>
+/// Lets this thread of root's use files with another user's rights until it is disposed: wherever that user's links lead, the kernel allows what it would allow that user.
+/// A ref struct, so that no await can take the work to another thread.
+/// </summary>
+internal readonly ref partial struct FileRights
+{
+    // Changes nothing, and is answered with the id in force.
+    private const uint Ask = uint.MaxValue;
+
+    private readonly uint[]? _groups;
+    private readonly uint _group;
+
+    private FileRights(OsAccount user)
+    {
+        _groups = new uint[GetGroups(0, [])];
+        _ = GetGroups(_groups.Length, _groups);
+        SetGroups([]);
+        _group = SetGroup(user.GroupId);
+        _ = SetUser(user.UserId);
+        if (SetUser(Ask) != user.UserId)
+        {
+            Dispose();
+            throw new UnauthorizedAccessException($"This process may not act as user {user.UserId}: run it as that user.");
+        }
+    }
+
+    /// <summary>Those of a user; nothing changes for null, or for a thread that is not root's.</summary>
+    internal static FileRights Of(OsAccount? user) => user is not null && OsAccount.IsRoot && SetUser(Ask) == 0 ? new FileRights(user) : default;
+
+    /// <summary>The same for work at a path, unless every directory above it is root's: nobody has put a link there, and the user may not write there.</summary>
+    internal static FileRights At(string path, OsAccount? user) => Of(user is not null && OsAccount.IsRoot && !IsAllRoots(Path.GetDirectoryName(Path.GetFullPath(path))) ? user : null);
+
+    public void Dispose()
+    {
+        if (_groups is not null)
+        {
+            _ = SetUser(0);
+            _ = SetGroup(_group);
+            SetGroups(_groups);
+        }
+    }
+
+    private static bool IsAllRoots(string? directory) =>
+        directory is null || (IsAllRoots(Path.GetDirectoryName(directory)) && (!Directory.Exists(directory) || OsAccount.OwnerOf(directory) == 0));
+
+    // The C library's setgroups would change every thread.
+    private static void SetGroups(uint[] groups) => _ = RuntimeInformation.ProcessArchitecture switch
+    {
+        Architecture.X64 => Syscall(116, groups.Length, groups),
+        Architecture.Arm64 => Syscall(159, groups.Length, groups),
+        _ => 0,
+    };
+
+    [LibraryImport("libc", EntryPoint = "setfsuid")]
+    private static partial uint SetUser(uint id);
+
+    [LibraryImport("libc", EntryPoint = "setfsgid")]
+    private static partial uint SetGroup(uint id);
+
+    [LibraryImport("libc", EntryPoint = "getgroups")]
+    private static partial int GetGroups(int count, [Out] uint[] groups);
+
+    [LibraryImport("libc", EntryPoint = "syscall")]
+    private static partial long Syscall(long number, long count, [In] uint[] groups);
+}
