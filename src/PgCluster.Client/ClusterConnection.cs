@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters;
 using PgCluster.Adapters.Etcd;
+using PgCluster.Adapters.Grpc;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Election;
@@ -250,8 +251,12 @@ public sealed class ClusterConnection : IAsyncDisposable
         _sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).RestartAsync(mayDrop, planOnly: false, cancellationToken);
 
     /// <summary>What a failover would do and whether it may; changes nothing. The plan has steps exactly when it may run.</summary>
-    public async Task<OperationPlan> PlanFailoverAsync(FailoverRequest request, CancellationToken cancellationToken) =>
-        (await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Failover.AssessAsync(_sites.Meant(request), cancellationToken).ConfigureAwait(false)).Plan;
+    public async Task<OperationPlan> PlanFailoverAsync(FailoverRequest request, CancellationToken cancellationToken)
+    {
+        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
+        var assessment = await site.Failover.AssessAsync(_sites.Meant(request), cancellationToken).ConfigureAwait(false);
+        return DataLossCheck.Restrict(assessment.Plan, site.Config, CertificateNames.Read(_file.Tls.CertFile));
+    }
 
     /// <summary>Runs a plan of <see cref="PlanFailoverAsync"/>; what goes wrong in its steps is in the report.</summary>
     /// <exception cref="PgClusterException">The plan may not run; nothing was changed.</exception>

@@ -39,6 +39,9 @@ public sealed record OperationReport
     /// <summary>user@host of who asked.</summary>
     public string Actor { get; init; } = "";
 
+    /// <summary>In the history: the name in the certificate it was done with; null without one.</summary>
+    public string? Certificate { get; init; }
+
     /// <summary>When it began, by the caller's clock.</summary>
     public required DateTimeOffset StartedAt { get; init; }
 

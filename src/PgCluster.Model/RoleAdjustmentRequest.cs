@@ -14,4 +14,7 @@ public sealed record RoleAdjustmentRequest
 
     /// <summary>user@host of who asks.</summary>
     public string Actor { get; init; } = "";
+
+    /// <summary>Name in the certificate of who asks, as the agent has seen it; null without one.</summary>
+    public string? Certificate { get; init; }
 }

@@ -17,6 +17,9 @@ public sealed class EtcdOptions
     /// <summary>That user's password. Never logged.</summary>
     public string? Password { get; init; }
 
+    /// <inheritdoc cref="Engine.Store.IClusterStore.Author"/>
+    public string? Author { get; init; }
+
     /// <summary>CA, certificate and key for https endpoints; null for the machine's own trust.</summary>
     public GrpcTlsOptions? Tls { get; init; }
 

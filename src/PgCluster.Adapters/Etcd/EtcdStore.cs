@@ -36,6 +36,9 @@ public sealed class EtcdStore : IClusterStore
         _writer = new GuardedWriter(Client, _ownLeases.ContainsKey);
     }
 
+    /// <inheritdoc/>
+    public string? Author => Client.Options.Author;
+
     /// <summary>The calls below.</summary>
     internal EtcdClient Client { get; }
 

@@ -1,7 +1,7 @@
-using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
 using Grpc.Core.Interceptors;
 using Microsoft.Extensions.Logging;
+using PgCluster.Adapters.Grpc;
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
 
@@ -9,11 +9,10 @@ namespace PgCluster.Agent.Grpc;
 
 /// <summary>Lets a call through when the caller's certificate has the role it needs, and logs who changes something.</summary>
 /// <param name="config">The cluster.</param>
+/// <param name="isPgcm">True at the listener of <c>nodes.pgcm</c>, where callers have an address and no certificate.</param>
 /// <param name="logger">The log.</param>
-internal sealed partial class CallerAccess(ClusterConfig config, ILogger<CallerAccess> logger) : Interceptor
+internal sealed partial class CallerAccess(ClusterConfig config, bool isPgcm, ILogger<CallerAccess> logger) : Interceptor
 {
-    private const string AlternativeNames = "2.5.29.17";
-
     public override Task<TResponse> UnaryServerHandler<TRequest, TResponse>(TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation)
     {
         Check(context);
@@ -27,25 +26,20 @@ internal sealed partial class CallerAccess(ClusterConfig config, ILogger<CallerA
         return continuation(request, responseStream, context);
     }
 
-    /// <summary>The common name of a certificate, and the names and addresses it is good for.</summary>
-    internal static IReadOnlyList<string> NamesOf(X509Certificate2 certificate)
-    {
-        var names = new List<string> { certificate.GetNameInfo(X509NameType.SimpleName, forIssuer: false) };
-        foreach (var extension in certificate.Extensions.Where(e => e.Oid?.Value == AlternativeNames))
-        {
-            var alternative = new X509SubjectAlternativeNameExtension(extension.RawData, extension.Critical);
-            names.AddRange(alternative.EnumerateDnsNames());
-            names.AddRange(alternative.EnumerateIPAddresses().Select(a => a.ToString()));
-        }
-
-        return names;
-    }
+    /// <summary>The names in the caller's certificate; null without one.</summary>
+    internal static IReadOnlyList<string>? NamesOf(ServerCallContext context) =>
+        context.GetHttpContext().Connection.ClientCertificate is { } certificate ? CertificateNames.Of(certificate) : null;
 
     private void Check(ServerCallContext context)
     {
-        // Without certificates only this machine can call.
         var method = context.Method.TrimStart('/');
-        var names = context.GetHttpContext().Connection.ClientCertificate is { } certificate ? NamesOf(certificate) : null;
+        if (isPgcm && context.GetHttpContext().Connection.RemoteIpAddress is var address && !PgcmAccess.Admits(config.Agent, address))
+        {
+            throw new PgClusterException(Reason.NotPermitted, $"{address} may not call {method}: that is for the addresses in agent.pgcm_clients of this agent's configuration.");
+        }
+
+        // Elsewhere only this machine can call without a certificate.
+        var names = NamesOf(context);
         if (names is not null && CertificateRoles.Of(config, names) is var role && CertificateRoles.Needed(method) is var needed && role < needed)
         {
             throw new PgClusterException(
@@ -55,7 +49,7 @@ internal sealed partial class CallerAccess(ClusterConfig config, ILogger<CallerA
 
         if (CertificateRoles.Changes(method))
         {
-            var (who, peer) = (names?[0] ?? "somebody on this machine", CallEndings.Caller(context));
+            var (who, peer) = (names?[0] ?? "somebody without a certificate", CallEndings.Caller(context));
             LogChange(method, who, peer);
         }
     }

@@ -51,7 +51,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     private volatile bool _isFollowed;
     private bool _isLeftToStreams;
 
-    private DaemonServer(DaemonHandoff handoff, ClusterConfig? config, Action<KestrelServerOptions, Func<string, Func<IPEndPoint, Socket>?>>? listen, TimeProvider time)
+    private DaemonServer(DaemonHandoff handoff, ClusterConfig config, bool isPgcm, Action<KestrelServerOptions, Func<string, Func<IPEndPoint, Socket>?>>? listen, TimeProvider time)
     {
         (_handoff, _transport, _time) = (handoff, new DrainingTransport { Counted = handoff.Record.AddConnections, Time = time }, time);
         var builder = Daemon.CreateBuilder();
@@ -75,12 +75,9 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         builder.Services.AddGrpc(o =>
         {
             o.Interceptors.Add<CallEndings>();
-            if (config is not null)
-            {
-                o.Interceptors.Add<CallerAccess>();
-            }
+            o.Interceptors.Add<CallerAccess>();
         });
-        builder.Services.AddSingleton(services => new CallerAccess(config!, services.GetRequiredService<ILogger<CallerAccess>>()));
+        builder.Services.AddSingleton(services => new CallerAccess(config, isPgcm, services.GetRequiredService<ILogger<CallerAccess>>()));
         builder.Services.AddSingleton(services => new CallEndings(
             services.GetRequiredService<ILogger<CallEndings>>(), _replaced.Token, _streamsReplaced.Token, services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping));
         App = builder.Build();
@@ -122,7 +119,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     /// <param name="handoff">Has the sockets.</param>
     /// <param name="time">The clock.</param>
     public static DaemonServer Create(HostPort? grpc, HostPort? http, ClusterConfig config, DaemonHandoff handoff, TimeProvider time) => new(
-        handoff, config,
+        handoff, config, isPgcm: false,
         grpc is null && http is null ? null : (kestrel, sockets) =>
         {
             var certificates = config.Tls is { Enabled: true } tls ? new GrpcTlsOptions(tls.CaFile, tls.CertFile, tls.KeyFile) : null;
@@ -139,8 +136,8 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         time);
 
     /// <summary>Makes that of a service that is for everybody: gRPC without certificates, on any address.</summary>
-    public static DaemonServer CreatePlainText(HostPort address, DaemonHandoff handoff, TimeProvider time) =>
-        new(handoff, null, (kestrel, sockets) => kestrel.ListenPlainText(address.Host, address.Port, sockets("plain")), time);
+    public static DaemonServer CreatePlainText(HostPort address, ClusterConfig config, DaemonHandoff handoff, TimeProvider time) =>
+        new(handoff, config, isPgcm: true, (kestrel, sockets) => kestrel.ListenPlainText(address.Host, address.Port, sockets("plain")), time);
 
     /// <summary>Serves gRPC services, and gRPC's own health service, which calls each of them serving for as long as the process accepts: it says nothing of the node.</summary>
     public void Serve(params IEnumerable<ServerServiceDefinition> services)

@@ -6,6 +6,7 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Agent.Services;
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Pacemaker;
 using PgCluster.Protos.Pgcm;
@@ -53,7 +54,7 @@ internal static class PacemakerHost
         var config = loaded.Config;
         var server = DaemonServer.Create(self.Agent, self.Http, config, handoff, time);
         await using var _ = server.ConfigureAwait(false);
-        var pgcmListener = new PgcmListener(self, handoff, time);
+        var pgcmListener = new PgcmListener(self, config, handoff, time);
         await using var __ = pgcmListener.ConfigureAwait(false);
         var servers = new ServerProbe(config, time);
         await using var ___ = servers.ConfigureAwait(false);
@@ -66,7 +67,7 @@ internal static class PacemakerHost
 
         var pgcm = new PgcmFailoverService(parts.Poolers, new PacemakerMigration(node.Commands), time);
         server.Serve(
-            DaemonKeeper.BindService(new DaemonKeeperService(handoff)), NodeAgent.BindService(new NodeAgentService(node.Commands)), PacemakerAgent.BindService(new PacemakerAgentService(node.Commands)),
+            DaemonKeeper.BindService(new DaemonKeeperService(handoff)), NodeAgent.BindService(new NodeAgentService(node.Commands, new DataLossCheck(store, peers, config, time, self.Name))), PacemakerAgent.BindService(new PacemakerAgentService(node.Commands)),
             PoolerKeeper.BindService(new PoolerKeeperService(parts.Poolers)), Failover.BindService(pgcm));
         new NodeEndpoints(node, parts.Poolers, health, new HealthGauges(health, consensus, config), config.Name, self.Name, loaded.File).Map(server.App);
         var looking = node.LookAsync(cancellationToken);

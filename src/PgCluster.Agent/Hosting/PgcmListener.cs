@@ -8,9 +8,9 @@ namespace PgCluster.Agent.Hosting;
 /// pgsql-cluster-manager's service where its clients look for it (<c>nodes.pgcm</c>). They know no certificates, so that whoever reaches the address may pause and move: a listener of its own, with this
 /// one service beside that of health, and only where it is asked for. Elsewhere it does nothing.
 /// </summary>
-internal sealed class PgcmListener(NodeConfig self, DaemonHandoff handoff, TimeProvider time) : IAsyncDisposable
+internal sealed class PgcmListener(NodeConfig self, ClusterConfig config, DaemonHandoff handoff, TimeProvider time) : IAsyncDisposable
 {
-    private readonly DaemonServer? _server = self.Pgcm is { } address ? DaemonServer.CreatePlainText(address, handoff, time) : null;
+    private readonly DaemonServer? _server = self.Pgcm is { } address ? DaemonServer.CreatePlainText(address, config, handoff, time) : null;
 
     /// <summary>See <see cref="DaemonServer.StartAsync"/>.</summary>
     public async Task StartAsync(PgcmFailoverService service)

@@ -107,7 +107,7 @@ internal static partial class SuperviseHost
         var server = DaemonServer.Create(self.Agent, self.Http, config, handoff, time);
         await using (server.ConfigureAwait(false))
         {
-            var pgcmListener = new PgcmListener(self, handoff, time);
+            var pgcmListener = new PgcmListener(self, config, handoff, time);
             await using var __ = pgcmListener.ConfigureAwait(false);
             using var peers = new GrpcClusterPeers(config, time);
             var consensus = new HealthWatch(config, store, time, logs.CreateLogger<HealthWatch>());
@@ -118,7 +118,7 @@ internal static partial class SuperviseHost
 
             var pgcm = new PgcmFailoverService(parts.Poolers, new FailoverMigration(config, store, new FailoverFlow(store, peers, config, time)), time);
             server.Serve(
-                DaemonKeeper.BindService(new DaemonKeeperService(handoff)), NodeAgent.BindService(new NodeAgentService(node.Commands)), PoolerKeeper.BindService(new PoolerKeeperService(parts.Poolers)),
+                DaemonKeeper.BindService(new DaemonKeeperService(handoff)), NodeAgent.BindService(new NodeAgentService(node.Commands, new DataLossCheck(store, peers, config, time, self.Name))), PoolerKeeper.BindService(new PoolerKeeperService(parts.Poolers)),
                 Failover.BindService(pgcm));
             new NodeEndpoints(node, parts.Poolers, health, new HealthGauges(health, consensus, config), config.Name, self.Name, file).Map(server.App);
             var handover = new StopHandover(self.Name, config, store, peers, time, logs.CreateLogger<StopHandover>());

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Store;
@@ -13,8 +14,7 @@ internal sealed class FailoverMigration(ClusterConfig config, IClusterStore stor
     {
         try
         {
-            var held = await store.GetLockAsync(new StoreKeys(config.Etcd.PrimaryKey).Lock, cancellationToken).ConfigureAwait(false)
-                ?? throw new PgClusterException(Reason.LockLost, "nobody holds the cluster's lock: take it first");
+            var held = PgcmAccess.OwnLock(await store.GetLockAsync(new StoreKeys(config.Etcd.PrimaryKey).Lock, cancellationToken).ConfigureAwait(false));
             var asked = new FailoverRequest { HeldLockKey = held.Key, Actor = actor, Why = "asked for by pgcm" };
             var assessment = await failover.AssessAsync(asked, cancellationToken).ConfigureAwait(false);
             if (assessment.Refusal is { } refusal)

@@ -1,5 +1,7 @@
 using Grpc.Core;
 using PgCluster.Adapters.Peers;
+using PgCluster.Agent.Grpc;
+using PgCluster.Engine.Failover;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Roles;
 using PgCluster.Protos.V1;
@@ -7,7 +9,7 @@ using PgCluster.Protos.V1;
 namespace PgCluster.Agent.Services;
 
 /// <summary>The agent API of one node on the wire.</summary>
-internal sealed class NodeAgentService(INodeAgent node) : NodeAgent.NodeAgentBase
+internal sealed class NodeAgentService(INodeAgent node, DataLossCheck dataLoss) : NodeAgent.NodeAgentBase
 {
     public override async Task<GetStatusResponse> GetStatus(GetStatusRequest request, ServerCallContext context) =>
         new() { StatusJson = (await node.GetStatusAsync(context.CancellationToken).ConfigureAwait(false)).ToJson() };
@@ -64,8 +66,12 @@ internal sealed class NodeAgentService(INodeAgent node) : NodeAgent.NodeAgentBas
         ReplayedLsn = (await node.WaitForReplayAsync(new Lsn(request.Lsn), context.CancellationToken).ConfigureAwait(false)).Value,
     };
 
-    public override async Task<PromoteResponse> Promote(PromoteRequest request, ServerCallContext context) =>
-        PeerMessages.ToWire(await node.PromoteAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken).ConfigureAwait(false));
+    public override async Task<PromoteResponse> Promote(PromoteRequest request, ServerCallContext context)
+    {
+        var operation = PeerMessages.FromWire(request.Operation);
+        await dataLoss.RefuseAsync(CallerAccess.NamesOf(context), operation, node, context.CancellationToken).ConfigureAwait(false);
+        return PeerMessages.ToWire(await node.PromoteAsync(operation, context.CancellationToken).ConfigureAwait(false));
+    }
 
     public override async Task<FollowResponse> Follow(FollowRequest request, ServerCallContext context)
     {
@@ -130,7 +136,7 @@ internal sealed class NodeAgentService(INodeAgent node) : NodeAgent.NodeAgentBas
     public override async Task<AdjustRolesResponse> AdjustRoles(AdjustRolesRequest request, ServerCallContext context) => new()
     {
         PlanJson = RolePlanJson.ToJson(await node.AdjustRolesAsync(
-            new RoleAdjustmentRequest { MaxSteps = request.MaxSteps, PlanOnly = request.PlanOnly, Why = request.Why, Actor = request.Actor },
+            new RoleAdjustmentRequest { MaxSteps = request.MaxSteps, PlanOnly = request.PlanOnly, Why = request.Why, Actor = request.Actor, Certificate = CallerAccess.NamesOf(context)?[0] },
             context.CancellationToken).ConfigureAwait(false)),
     };
 }

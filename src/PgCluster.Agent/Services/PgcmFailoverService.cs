@@ -1,6 +1,7 @@
 using Google.Protobuf.WellKnownTypes;
 using Grpc.Core;
 using PgCluster.Agent.Grpc;
+using PgCluster.Engine.Pooling;
 using PgCluster.Protos.Pgcm;
 
 namespace PgCluster.Agent.Services;
@@ -20,7 +21,9 @@ internal sealed class PgcmFailoverService(IReadOnlyList<KeptPooler> poolers, IPg
     public override async Task<PauseResponse> pause(PauseRequest request, ServerCallContext context)
     {
         var created = time.GetUtcNow();
-        var expiry = TimeSpan.FromSeconds(request.Expiry);
+
+        // It means "never" by 0, and here every pause ends.
+        var expiry = request.Expiry == 0 ? PauseKeeper.Longest : TimeSpan.FromSeconds(request.Expiry);
         try
         {
             await Task.WhenAll(poolers.Select(p => p.Keeper.PauseLegacyAsync(

@@ -47,7 +47,7 @@ public static class ErrorTable
             "Check that etcd runs and that the endpoints, port and TLS files of [etcd] are right."),
         Reason.NotPermitted => new(
             "NotPermitted", ErrorCategory.PermissionDenied,
-            "Use a certificate whose name stands in tls.operators of the cluster's configuration, or add this one's there, on every host."),
+            "Use a certificate whose name stands in tls.operators of the cluster's configuration (for -AllowDataLoss also in tls.data_loss_operators), or add this one's there, on every host."),
         Reason.StoreFull => new(
             "StoreFull", ErrorCategory.LimitsExceeded,
             "Make room in etcd: etcdctl compact, etcdctl defrag for each member, then etcdctl alarm disarm. docs/operations.md has the commands."),

@@ -25,7 +25,8 @@ public static class CertificateRoles
     private const string DaemonKeeper = "pgcluster.v1.DaemonKeeper/";
 
     private static readonly FrozenSet<string> _forReaders = FrozenSet.Create(
-        StringComparer.Ordinal, NodeAgent + "GetStatus", PoolerKeeper + "GetPooler", DaemonKeeper + "ListDaemons", "grpc.health.v1.Health/Check", "grpc.health.v1.Health/Watch");
+        StringComparer.Ordinal, NodeAgent + "GetStatus", PoolerKeeper + "GetPooler", DaemonKeeper + "ListDaemons", "grpc.health.v1.Health/Check", "grpc.health.v1.Health/Watch",
+        "failover.Failover/health_check");
 
     private static readonly FrozenSet<string> _forMembers = FrozenSet.Create(StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch");
 
@@ -59,6 +60,10 @@ public static class CertificateRoles
             : names.Intersect(config.Tls.Operators, StringComparer.OrdinalIgnoreCase).Any() ? CallerRole.Operator
             : CallerRole.Reader;
     }
+
+    /// <summary>Whether a certificate with these names may force a failover that can lose acknowledged commits.</summary>
+    public static bool MayLoseData(ClusterConfig config, IReadOnlyCollection<string> names) =>
+        Of(config, names) == CallerRole.Member || names.Intersect(config.Tls.DataLossOperators, StringComparer.OrdinalIgnoreCase).Any();
 
     /// <summary>The role that a call needs. One that is not named here needs an operator.</summary>
     /// <param name="method">Service and method, as gRPC has it: <c>pgcluster.v1.NodeAgent/Promote</c>.</param>

@@ -23,4 +23,7 @@ public sealed record AgentConfig
 
     /// <summary>Time before a failed write of the primary's key is tried again.</summary>
     public TimeSpan KeyRetryInterval { get; init; } = TimeSpan.FromSeconds(1);
+
+    /// <summary>Addresses and networks that may call at <c>nodes.pgcm</c>; empty for all.</summary>
+    public ConfigList<string> PgcmClients { get; init; } = [];
 }

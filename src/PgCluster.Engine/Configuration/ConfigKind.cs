@@ -112,7 +112,7 @@ sealed class CommandLineKind() : ConfigKind<ConfigList<string>>(
 }
 
 /// <summary>A TOML array of different names, or an empty one; in one text they are separated by commas.</summary>
-sealed class NamesKind() : ConfigKind<ConfigList<string>>("names", "different names such as [\"ann\", \"backup.example.org\"], without control characters, or an empty array")
+sealed class NamesKind(string unit, string expected, Func<string, bool> isOne) : ConfigKind<ConfigList<string>>(unit, expected)
 {
     public override Reading<ConfigList<string>> Read(ConfigValue value, string? directory) =>
         value is ConfigValue.List list && list.Items.All(item => item is ConfigValue.Text) ? Check([.. list.Items.Select(item => ((ConfigValue.Text)item).Value.Trim())]) : Refused;
@@ -123,5 +123,5 @@ sealed class NamesKind() : ConfigKind<ConfigList<string>>("names", "different na
     public override string Write(ConfigList<string> value) => $"[{string.Join(", ", value.Select(TomlText.Quote))}]";
 
     Reading<ConfigList<string>> Check(string[] names) =>
-        names.Any(name => name.Length == 0 || name.Any(char.IsControl)) || names.Distinct(StringComparer.OrdinalIgnoreCase).Count() < names.Length ? Refused : new([.. names]);
+        names.Any(name => !isOne(name) || name.Any(char.IsControl)) || names.Distinct(StringComparer.OrdinalIgnoreCase).Count() < names.Length ? Refused : new([.. names]);
 }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Xml.XPath;
+using PgCluster.Engine.Access;
 
 namespace PgCluster.Engine.Configuration;
 
@@ -63,7 +64,11 @@ static class ConfigKinds
 
     public static ConfigKind<ConfigList<string>> CommandLine { get; } = new CommandLineKind();
 
-    public static ConfigKind<ConfigList<string>> CertificateNames { get; } = new NamesKind();
+    public static ConfigKind<ConfigList<string>> CertificateNames { get; } = new NamesKind(
+        "names", "different names such as [\"ann\", \"backup.example.org\"], without control characters, or an empty array", name => name.Length > 0);
+
+    public static ConfigKind<ConfigList<string>> Networks { get; } = new NamesKind(
+        "addresses", "different IP addresses or networks such as [\"10.0.0.5\", \"10.0.1.0/24\"], or an empty array", text => PgcmAccess.NetworkOf(text) is not null);
 
     public static ConfigKind<bool> TrueOrFalse { get; } = new BooleanKind();
 

@@ -16,7 +16,7 @@ public static class ConfigRules
         return
         [
             .. AllOrNone(("tls.ca_file", tls.CaFile), ("tls.cert_file", tls.CertFile), ("tls.key_file", tls.KeyFile)),
-            .. OperatorsWithoutCertificates(tls),
+            .. Operators(tls),
             .. AllOrNone(("etcd.cert_file", etcd.CertFile), ("etcd.key_file", etcd.KeyFile)),
             .. AllOrNone(("etcd.user", etcd.User), ("etcd.password_file", etcd.PasswordFile)),
             .. NodesApart(config),
@@ -49,11 +49,16 @@ public static class ConfigRules
         }
     }
 
-    static IEnumerable<ConfigViolation> OperatorsWithoutCertificates(TlsConfig tls)
+    static IEnumerable<ConfigViolation> Operators(TlsConfig tls)
     {
         if (tls.Operators.Count > 0 && !tls.Enabled)
         {
             yield return new(["tls.operators", "tls.ca_file"], "tls.operators without tls.ca_file; expected the certificates by whose names operators are known");
+        }
+
+        foreach (var name in tls.DataLossOperators.Except(tls.Operators, StringComparer.OrdinalIgnoreCase))
+        {
+            yield return new(["tls.data_loss_operators", "tls.operators"], $"tls.data_loss_operators has {TomlText.Quote(name)}; expected names that stand in tls.operators too");
         }
     }
 

@@ -62,6 +62,8 @@ public static class ConfigSchema
             { "key_file", OptionalPath, t => t.KeyFile, (t, v) => t with { KeyFile = v }, "PEM file with the key of that certificate." },
             { "operators", CertificateNames, t => t.Operators, (t, v) => t with { Operators = v },
                 "Names in the certificates of people and scripts that may change the cluster; other certificates only read then. Empty: every certificate of the CA may do everything." },
+            { "data_loss_operators", CertificateNames, t => t.DataLossOperators, (t, v) => t with { DataLossOperators = v },
+                "Those of the operators who may force a failover that can lose acknowledged commits." },
         },
         new TableSection<PostgresConfig>("postgres", "What all PostgreSQL servers have in common.",
             c => c.Postgres, (c, s) => c with { Postgres = s })
@@ -93,6 +95,8 @@ public static class ConfigSchema
                 "Directory in which a daemon gives its sockets and state to the one that follows it; empty for none." },
             { "drain_timeout", Duration(), a => a.DrainTimeout, (a, v) => a with { DrainTimeout = v },
                 "How long open streams go on in a daemon that another one follows." },
+            { "pgcm_clients", Networks, a => a.PgcmClients, (a, v) => a with { PgcmClients = v },
+                "Addresses and networks that may call at nodes.pgcm; empty for everybody who reaches it." },
             { "key_retry_interval", Duration(), a => a.KeyRetryInterval, (a, v) => a with { KeyRetryInterval = v },
                 "Time before a failed write of the primary's key is tried again." },
         },

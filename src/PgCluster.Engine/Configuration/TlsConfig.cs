@@ -17,6 +17,9 @@ public sealed record TlsConfig
     /// <summary>Who besides the cluster's hosts may change it: names in certificates. While it is empty every certificate of the CA may do everything.</summary>
     public ConfigList<string> Operators { get; init; } = [];
 
+    /// <summary>Those of <see cref="Operators"/> who may force a failover that can lose acknowledged commits.</summary>
+    public ConfigList<string> DataLossOperators { get; init; } = [];
+
     /// <summary>True when the three files are given: then listeners and calls use mutual TLS, and nothing goes without.</summary>
     public bool Enabled => CaFile.Length > 0;
 }

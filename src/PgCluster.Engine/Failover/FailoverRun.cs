@@ -100,41 +100,14 @@ internal sealed class FailoverRun : IFailoverRun
             throw new PgClusterException(Reason.PlanStale, $"{Target.Name} is {server.Role} and {server.State} now: {server.Evidence}") { Target = Target.Name };
         }
 
-        if (_plan.Forced && !_request.AllowDataLoss)
+        // The old primary may have been back since the plan was made, and have acknowledged commits that only another standby has.
+        if (_plan.Forced && !_request.AllowDataLoss
+            && await new DataLossCheck(_store, _peers, _config, _time, Target.Name).FindRiskAsync(server, _plan.From, cancellationToken).ConfigureAwait(false) is { } risk)
         {
-            await RefuseLossAsync(server, cancellationToken).ConfigureAwait(false);
+            throw new PgClusterException(Reason.PlanStale, $"acknowledged commits may be lost now: {risk}") { Target = Target.Name };
         }
 
         return string.Create(CultureInfo.InvariantCulture, $"revision {_plan.Revision}, {Target.Name} has replayed {server.ReplayLsn}");
-    }
-
-    /// <summary>The old primary may have been back since the plan was made, and have acknowledged commits that only another standby has.</summary>
-    private async Task RefuseLossAsync(PostgresStatus target, CancellationToken cancellationToken)
-    {
-        var policy = SynchronousPolicyRecord.FromJson((await _store.GetAsync(StoreKeys.Synchronous, cancellationToken).ConfigureAwait(false))?.Value);
-        using var budget = new CancellationTokenSource(Options.HealthCheckTimeout / 2, _time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
-        var others = await Task.WhenAll(_config.Nodes
-            .Where(n => n.Name != Target.Name && policy?.InForce.Any(p => p.Standbys.Contains(n.Name)) == true)
-            .Select(n => AskAsync(n.Name))).ConfigureAwait(false);
-        cancellationToken.ThrowIfCancellationRequested();
-        var check = FailoverPlanner.Vouching(policy, [(Target.Name, target), .. others], _request, _plan.From, Target.Name);
-        if (check.Status == CheckStatus.Failed)
-        {
-            throw new PgClusterException(Reason.PlanStale, $"acknowledged commits may be lost now: {check.Evidence}") { Target = Target.Name };
-        }
-
-        async Task<(string Name, PostgresStatus? Server)> AskAsync(string name)
-        {
-            try
-            {
-                return (name, (await _peers.Node(name).GetStatusAsync(linked.Token).ConfigureAwait(false)).Postgres);
-            }
-            catch (Exception e) when (e is PgClusterException or OperationCanceledException)
-            {
-                return (name, null);
-            }
-        }
     }
 
     private async Task<string> StopAsync(CancellationToken cancellationToken)

@@ -15,7 +15,7 @@ public static class OperationHistory
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(report);
-        await store.PutAsync(StoreKeys.History + report.Id, ToJson(report), null, cancellationToken).ConfigureAwait(false);
+        await store.PutAsync(StoreKeys.History + report.Id, ToJson(report with { Certificate = store.Author }), null, cancellationToken).ConfigureAwait(false);
         await TrimAsync(store, cancellationToken).ConfigureAwait(false);
     }
 
@@ -37,7 +37,7 @@ public static class OperationHistory
 
         var commit = await store.CommitAsync(
             [last is null ? new StoreCondition.Absent(key) : new StoreCondition.ModRevisionIs(key, last.ModRevision)],
-            [new StoreOperation.Put(key, about), new StoreOperation.Put(StoreKeys.History + report.Id, ToJson(report))],
+            [new StoreOperation.Put(key, about), new StoreOperation.Put(StoreKeys.History + report.Id, ToJson(report with { Certificate = store.Author }))],
             cancellationToken).ConfigureAwait(false);
         await TrimAsync(store, cancellationToken).ConfigureAwait(false);
         return commit.Succeeded;

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Access;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Rejoin;
@@ -156,8 +157,7 @@ public sealed class PacemakerCommands : INodeAgent, IPacemakerAgent
     /// <returns>The lock's key.</returns>
     public async Task<string> MoveForLockHolderAsync(string target, CancellationToken cancellationToken)
     {
-        var held = await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken).ConfigureAwait(false)
-            ?? throw new PgClusterException(Reason.LockLost, "nobody holds the cluster's lock: take it first");
+        var held = PgcmAccess.OwnLock(await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken).ConfigureAwait(false));
         await MoveAsync(new OperationToken(held.Holder.Name, held.Key, held.CreateRevision), target, cancellationToken).ConfigureAwait(false);
         return held.Key;
     }

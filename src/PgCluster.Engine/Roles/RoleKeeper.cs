@@ -299,6 +299,7 @@ internal sealed partial class RoleKeeper : IDisposable
             Timeline = _node.Status?.Timeline ?? 0,
             Why = asked.Why.Length > 0 ? asked.Why : string.Join("; ", plan.Changes.Select(c => c.Why)),
             Actor = asked.Actor,
+            Certificate = asked.Certificate ?? _node.Store.Author,
             StartedAt = began,
             DurationSeconds = took.TotalSeconds,
             Steps = [.. plan.Changes.Select(c => new StepReport(c.Degrades ? "degrade" : "assign", StepPhase.Run, c.Node, 0, took.TotalSeconds, true, $"{c.From} -> {c.To}: {c.Why}"))],

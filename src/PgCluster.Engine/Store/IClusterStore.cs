@@ -7,6 +7,9 @@ namespace PgCluster.Engine.Store;
 /// </summary>
 public interface IClusterStore : IAsyncDisposable
 {
+    /// <summary>Who writes here, for the history: the name in this process's certificate of the cluster; null without one.</summary>
+    string? Author => null;
+
     /// <summary>Reads one key; null when it is absent.</summary>
     Task<StoreEntry?> GetAsync(string key, CancellationToken cancellationToken);
 

@@ -124,6 +124,22 @@ public sealed class PgcmTests(ClusterLab lab)
         await lab.WaitUntilSoundAsync();
     }
 
+    [Fact]
+    public async Task It_moves_nothing_under_the_lock_of_an_operator_and_pauses_not_for_ever()
+    {
+        await lab.WaitUntilSoundAsync();
+        using var agent = Agents()[0];
+        await using (await lab.Store.AcquireLockAsync("/master/", new LockHolder("ann", "restart of pg02"), TimeSpan.FromSeconds(60), TimeSpan.FromSeconds(5), Token))
+        {
+            var refused = await Assert.ThrowsAsync<RpcException>(() => CallAsync(agent, a => a.migrateAsync(new Empty(), cancellationToken: Token)));
+            Assert.Contains("held for another operation (restart of pg02)", refused.Status.Detail, StringComparison.Ordinal);
+        }
+
+        var paused = await CallAsync(agent, a => a.pauseAsync(new PauseRequest { Timeout = 5, Expiry = 0 }, cancellationToken: Token));
+        await CallAsync(agent, a => a.resumeAsync(new Empty(), cancellationToken: Token));
+        Assert.Equal(TimeSpan.FromDays(1), (paused.ExpiresAt - paused.CreatedAt).ToTimeSpan());
+    }
+
     private GrpcChannel[] Agents() => [.. lab.Config.Nodes.Select(n => GrpcConnection.Open(new Uri($"http://{n.Agent}")))];
 
     private async Task<PoolerInfo[]> NodePoolersAsync() => [.. (await lab.Cluster.GetPoolersAsync(Token)).Where(p => p.Node is not null)];

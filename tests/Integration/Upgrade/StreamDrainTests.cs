@@ -186,7 +186,7 @@ public sealed class StreamDrainTests : IAsyncDisposable
         await StartAsync();
         var moved = new TaskCompletionSource<(string, string)>(TaskCreationOptions.RunContinuationsAsynchronously);
         var address = new HostPort("127.0.0.1", _ports.Take());
-        await using var listener = new PgcmListener(new NodeConfig { Name = "pg01", Host = "127.0.0.1", Agent = _address, Http = _address, Pgcm = address }, _handoff, TimeProvider.System);
+        await using var listener = new PgcmListener(new NodeConfig { Name = "pg01", Host = "127.0.0.1", Agent = _address, Http = _address, Pgcm = address }, new ClusterConfig { Name = "it" }, _handoff, TimeProvider.System);
         await listener.StartAsync(new PgcmFailoverService([], new Migration(moved.Task), TimeProvider.System));
         listener.Open();
         using var channel = GrpcConnection.Open(new Uri($"http://{address}"));

@@ -1,3 +1,4 @@
+using System.Net;
 using Google.Protobuf.Reflection;
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
@@ -57,5 +58,27 @@ public sealed class CertificateRolesTests
             var name = $"{method.Service.FullName}/{method.Name}";
             return CertificateRoles.Needed(name) + (CertificateRoles.Needed(name) == CallerRole.Operator && !CertificateRoles.Changes(name) ? ", a look" : "");
         }
+    }
+
+    [Theory]
+    [InlineData("pg01", true)]
+    [InlineData("ANN", true)]
+    [InlineData("backup.example.org", false)]
+    [InlineData("haproxy.example.org", false)]
+    public void Data_loss_is_allowed_by_name_once_there_are_operators(string name, bool expected)
+    {
+        Assert.Equal(expected, CertificateRoles.MayLoseData(_config with { Tls = _config.Tls with { DataLossOperators = ["ann"] } }, [name]));
+        Assert.True(CertificateRoles.MayLoseData(_config with { Tls = new TlsConfig { CaFile = "/ca" } }, [name]));
+    }
+
+    [Theory]
+    [InlineData("10.0.0.5", true)]
+    [InlineData("::ffff:10.0.1.77", true)]
+    [InlineData("10.0.0.6", false)]
+    [InlineData("::1", false)]
+    public void A_client_of_pgcm_has_only_its_address(string address, bool expected)
+    {
+        Assert.Equal(expected, PgcmAccess.Admits(new AgentConfig { PgcmClients = ["10.0.0.5", "10.0.1.0/24"] }, IPAddress.Parse(address)));
+        Assert.True(PgcmAccess.Admits(new AgentConfig(), IPAddress.Parse(address)));
     }
 }

@@ -26,6 +26,7 @@ public sealed class EveryOptionIsReadTests
         ["tls.ca_file"] = ("\"/ca.pem\"", "cert_file = \"/c\"\nkey_file = \"/k\""),
         ["tls.cert_file"] = ("\"/cert.pem\"", "ca_file = \"/a\"\nkey_file = \"/k\""),
         ["tls.operators"] = ("[\"ann\", \"backup.example.org\"]", "ca_file = \"/a\"\ncert_file = \"/c\"\nkey_file = \"/k\""),
+        ["tls.data_loss_operators"] = ("[\"ann\"]", "ca_file = \"/a\"\ncert_file = \"/c\"\nkey_file = \"/k\"\noperators = [\"ann\"]"),
         ["tls.key_file"] = ("\"/key.pem\"", "ca_file = \"/a\"\ncert_file = \"/c\""),
         ["postgres.bin_directory"] = ("\"/usr/lib/postgresql/15/bin\"", ""),
         ["postgres.user"] = ("\"manager\"", ""),
@@ -40,6 +41,7 @@ public sealed class EveryOptionIsReadTests
         ["agent.handover_on_stop"] = ("true", ""),
         ["agent.handoff_directory"] = ("\"/run/pgcluster\"", ""),
         ["agent.drain_timeout"] = ("\"45s\"", ""),
+        ["agent.pgcm_clients"] = ("[\"10.0.0.5\", \"fd00::/8\"]", ""),
         ["agent.key_retry_interval"] = ("\"2s\"", ""),
         ["proxy.poll_interval"] = ("\"2m\"", ""),
         ["proxy.get_timeout"] = ("\"6s\"", ""),
@@ -168,7 +170,7 @@ public sealed class EveryOptionIsReadTests
         var standard = ConfigTexts.Load(File(option, withSample: false)).Config;
         // The variable says what the file without the sample says, so that only the flag can make the difference.
         var lower = Leaves(standard)[PropertyPath(path)]!;
-        var environment = path is "etcd.endpoints" or "roles.hook" or "tls.operators" || lower is "" ? [] : new Dictionary<string, string> { [option.EnvironmentVariable!] = AsVariable(lower) };
+        var environment = path is "etcd.endpoints" or "roles.hook" or "tls.operators" or "tls.data_loss_operators" or "agent.pgcm_clients" || lower is "" ? [] : new Dictionary<string, string> { [option.EnvironmentVariable!] = AsVariable(lower) };
 
         var actual = ConfigTexts.Load(File(option, withSample: false), environment, new() { [path] = AsText(path) });
 
@@ -211,7 +213,7 @@ public sealed class EveryOptionIsReadTests
         var (value, also) = Samples[option.Path];
         var required = RequiredKeys.GetValueOrDefault(option.Section, []);
         // The other options of an all-or-nothing group need a value of this one also without the sample.
-        var group = option.Path is "etcd.user" or "etcd.password_file" or "etcd.cert_file" or "etcd.key_file" || (option.Section == "tls" && option.Name != "operators");
+        var group = option.Path is "etcd.user" or "etcd.password_file" or "etcd.cert_file" or "etcd.key_file" || (option.Section == "tls" && option.Name is not ("operators" or "data_loss_operators"));
         var standard = group ? "\"/other\"" : required.FirstOrDefault(key => key.Key == option.Name).Value;
         var own = withSample ? value : standard;
 

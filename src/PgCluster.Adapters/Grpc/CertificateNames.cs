@@ -1,0 +1,37 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+
+namespace PgCluster.Adapters.Grpc;
+
+/// <summary>The common name of a certificate, then the names and addresses it is good for.</summary>
+internal static class CertificateNames
+{
+    private const string AlternativeNames = "2.5.29.17";
+
+    internal static IReadOnlyList<string> Of(X509Certificate2 certificate)
+    {
+        var names = new List<string> { certificate.GetNameInfo(X509NameType.SimpleName, forIssuer: false) };
+        foreach (var extension in certificate.Extensions.Where(e => e.Oid?.Value == AlternativeNames))
+        {
+            var alternative = new X509SubjectAlternativeNameExtension(extension.RawData, extension.Critical);
+            names.AddRange(alternative.EnumerateDnsNames());
+            names.AddRange(alternative.EnumerateIPAddresses().Select(a => a.ToString()));
+        }
+
+        return names;
+    }
+
+    /// <summary>Those of a PEM file; null where none is named, or it cannot be read: whoever connects with it says why.</summary>
+    internal static IReadOnlyList<string>? Read(string file)
+    {
+        try
+        {
+            using var certificate = file.Length == 0 ? null : X509Certificate2.CreateFromPem(File.ReadAllText(file));
+            return certificate is null ? null : Of(certificate);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,76 @@
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Store;
+using PgCluster.Engine.Topology;
+
+namespace PgCluster.Engine.Failover;
+
+/// <summary>Whether the promotion of a node can lose acknowledged commits, and whether the one who asks may accept that.</summary>
+/// <param name="store">The store.</param>
+/// <param name="peers">The agents.</param>
+/// <param name="config">The cluster.</param>
+/// <param name="time">The clock.</param>
+/// <param name="target">The node.</param>
+public sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time, string target)
+{
+    private const string Remedy = "bring the missing standbys back, or use a certificate of tls.data_loss_operators or of one of the cluster's hosts";
+
+    /// <summary>A plan as it is for a certificate with these names: refused when it accepts a loss that is not theirs to accept.</summary>
+    public static OperationPlan Restrict(OperationPlan plan, ClusterConfig config, IReadOnlyList<string>? names) =>
+        names is null || CertificateRoles.MayLoseData(config, names) || !plan.Checks.Any(c => c is { Reason: Reason.DataLossNotAllowed, Status: CheckStatus.Warning })
+            ? plan
+            : plan with { Checks = [.. plan.Checks, new("MayLoseData", CheckStatus.Failed, MayNot(names), Remedy, Reason.NotPermitted)], Steps = [] };
+
+    /// <summary>The same by the target's own agent, which believes neither the caller's plan nor the caller's configuration.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.NotPermitted"/>.</exception>
+    public async Task RefuseAsync(IReadOnlyList<string>? names, OperationToken operation, INodeAgent self, CancellationToken cancellationToken)
+    {
+        if (names is null || CertificateRoles.MayLoseData(config, names))
+        {
+            return;
+        }
+
+        // A primary that has stopped for this operation makes it a planned one.
+        var leader = LeaderRecord.FromJson((await store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value);
+        if (leader?.YieldsTo == operation.Id || leader?.Node == target)
+        {
+            return;
+        }
+
+        var last = LastLeader.FromJson((await store.GetAsync(StoreKeys.LastLeader, cancellationToken).ConfigureAwait(false))?.Value);
+        var server = (await self.GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres;
+        if (await FindRiskAsync(server, last?.Node, cancellationToken).ConfigureAwait(false) is { } risk)
+        {
+            throw new PgClusterException(Reason.NotPermitted, $"{MayNot(names)} ({risk}): {Remedy}") { Target = target };
+        }
+    }
+
+    /// <summary>Asks the other standbys. Why commits of <paramref name="old"/> may be lost; null when the target has them all.</summary>
+    internal async Task<string?> FindRiskAsync(PostgresStatus server, string? old, CancellationToken cancellationToken)
+    {
+        var policy = SynchronousPolicyRecord.FromJson((await store.GetAsync(StoreKeys.Synchronous, cancellationToken).ConfigureAwait(false))?.Value);
+        using var budget = new CancellationTokenSource(config.Failover.HealthCheckTimeout / 2, time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        var others = await Task.WhenAll(config.Nodes
+            .Where(n => n.Name != target && policy?.InForce.Any(p => p.Standbys.Contains(n.Name)) == true)
+            .Select(n => AskAsync(n.Name))).ConfigureAwait(false);
+        cancellationToken.ThrowIfCancellationRequested();
+        return FailoverPlanner.Vouching(policy, [(target, server), .. others], new FailoverRequest(), old, target) is { Status: CheckStatus.Failed } check ? check.Evidence : null;
+
+        async Task<(string Name, PostgresStatus? Server)> AskAsync(string name)
+        {
+            try
+            {
+                return (name, (await peers.Node(name).GetStatusAsync(linked.Token).ConfigureAwait(false)).Postgres);
+            }
+            catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+            {
+                return (name, null);
+            }
+        }
+    }
+
+    private static string MayNot(IReadOnlyList<string> names) => $"the certificate of '{names[0]}' may not accept the loss of acknowledged commits";
+}
