@@ -1,3 +1,6 @@
+using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Configuration;
+
 namespace PgCluster.Adapters;
 
 /// <summary>Secrets live in files, never in options, variables or arguments, where others could read them.</summary>
@@ -32,6 +35,29 @@ public static class SecretFile
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new PgClusterException(Reason.InvalidConfiguration, $"the password file {file} cannot be read: {e.Message}", e) { Target = file };
+        }
+    }
+
+    /// <summary>The keys, password files and server logs of a configuration that are on this machine and open to all its users. A group is somebody's choice.</summary>
+    public static IReadOnlyList<string> FindOpen(ClusterConfig config)
+    {
+        string[] files =
+        [
+            config.Tls.KeyFile, config.Etcd.KeyFile, config.Etcd.PasswordFile, config.Postgres.PasswordFile, .. config.Poolers.Select(p => p.PasswordFile),
+            .. config.Nodes.Where(n => Directory.Exists(n.DataDirectory)).Select(n => n.LogFile.Length > 0 ? n.LogFile : PackagedServer.LogFile(n.DataDirectory)),
+        ];
+        return [.. files.Distinct().Where(File.Exists).Where(IsOpen)];
+    }
+
+    private static bool IsOpen(string file)
+    {
+        try
+        {
+            return !OperatingSystem.IsWindows() && (File.GetUnixFileMode(file) & (UnixFileMode.OtherRead | UnixFileMode.OtherWrite)) != 0;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return false;
         }
     }
 }

@@ -638,6 +638,7 @@ public sealed class ClusterConnection : IAsyncDisposable
         return Checkup.Run(new CheckupFacts
         {
             Config = site.Config,
+            OpenFiles = SecretFile.FindOpen(_file),
             View = view,
             Leader = ballot?.Leader,
             LastLeader = ballot?.LastLeader,

@@ -1,11 +1,16 @@
 using System.CommandLine;
+using Microsoft.Extensions.Logging;
+using PgCluster.Adapters;
+using PgCluster.Adapters.Process;
 using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Hosting;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Agent.Commands;
 
 /// <summary>What the commands that run until they are told to end have in common: they need Linux, and another process can be started to see whether it could follow them.</summary>
-internal static class DaemonCommand
+internal static partial class DaemonCommand
 {
     // Hidden: a daemon gives it to the one it starts.
     private static readonly Option<bool> Rehearses = new(SuccessorLauncher.RehearsalOption) { Description = "Take over as far as that can be done without doing it.", Hidden = true };
@@ -13,7 +18,7 @@ internal static class DaemonCommand
     /// <summary>Makes one of them.</summary>
     /// <param name="command">Its name, help and options.</param>
     /// <param name="run">Runs it; told whether it only rehearses.</param>
-    public static Command Create(Command command, Func<ParseResult, bool, CancellationToken, Task<int>> run)
+    public static Command Create(Command command, Func<ParseResult, LoadedConfig, bool, CancellationToken, Task<int>> run)
     {
         command.Options.Add(Rehearses);
         command.SetAction((parsed, cancellationToken) => LinuxOnly.RunAsync(command.Name, async () =>
@@ -21,7 +26,9 @@ internal static class DaemonCommand
             ServiceManager.Meet();
             try
             {
-                return await run(parsed, parsed.GetValue(Rehearses), cancellationToken);
+                var loaded = ConfigurationOptions.Load(parsed);
+                Warn(loaded.Config);
+                return await run(parsed, loaded, parsed.GetValue(Rehearses), cancellationToken);
             }
             catch (RehearsedException)
             {
@@ -30,4 +37,23 @@ internal static class DaemonCommand
         }));
         return command;
     }
+
+    private static void Warn(ClusterConfig config)
+    {
+        var warnings = AccessCheckup.Run(config, SecretFile.FindOpen(config)).Where(check => check.Status != CheckStatus.Passed).ToList();
+        if (OsAccount.IsRoot)
+        {
+            warnings.Add(new("Root", CheckStatus.Warning, "this daemon runs as root, and so does whoever takes it over", "run it as the user of PostgreSQL or PgBouncer, as the units do"));
+        }
+
+        if (warnings.Count > 0)
+        {
+            using var logs = Daemon.CreateLogs();
+            var log = logs.CreateLogger(typeof(DaemonCommand));
+            warnings.ForEach(check => LogOpen(log, check.Name, check.Evidence, check.Remedy));
+        }
+    }
+
+    [LoggerMessage(5030, LogLevel.Warning, "{Check}: {Evidence}; {Remedy}")]
+    private static partial void LogOpen(ILogger logger, string check, string evidence, string? remedy);
 }

@@ -13,8 +13,8 @@ internal static class ObserveCommand
         var http = new Option<string?>("--http") { Description = "host:port to answer /health and /metrics on; nowhere when not given." };
         return DaemonCommand.Create(
             new Command("observe", "Votes on the nodes' health from a host without a PostgreSQL.") { name, http },
-            (parsed, rehearses, cancellationToken) => ObserveHost.RunAsync(
-                ConfigurationOptions.Load(parsed),
+            (parsed, loaded, rehearses, cancellationToken) => ObserveHost.RunAsync(
+                loaded,
                 parsed.GetRequiredValue(name),
                 parsed.GetValue(http) is { } address
                     ? HostPort.TryParse(address) ?? throw new PgClusterException(Reason.InvalidArgument, $"--http '{address}' is not host:port")

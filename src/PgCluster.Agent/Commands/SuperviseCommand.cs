@@ -11,6 +11,6 @@ internal static class SuperviseCommand
         var node = new Option<string>("--node") { Description = "Name of the node this machine is.", Required = true };
         return DaemonCommand.Create(
             new Command("supervise", "Runs the agent of one PostgreSQL node.") { node },
-            (parsed, rehearses, cancellationToken) => SuperviseHost.RunAsync(ConfigurationOptions.Load(parsed), parsed.GetRequiredValue(node), rehearses, cancellationToken));
+            (parsed, loaded, rehearses, cancellationToken) => SuperviseHost.RunAsync(loaded, parsed.GetRequiredValue(node), rehearses, cancellationToken));
     }
 }

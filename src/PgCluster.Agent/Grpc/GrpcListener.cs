@@ -11,9 +11,6 @@ namespace PgCluster.Agent.Grpc;
 /// <summary>Binds gRPC to an address, under the rule that only loopback goes without certificates.</summary>
 public static class GrpcListener
 {
-    // Far above what a cluster of a hundred nodes brings. Without it whoever connects fast enough would take the files that the agent needs to reach etcd.
-    private const int MostConnections = 1024;
-
     private static readonly TimeSpan PingAfter = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan PingTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
@@ -79,7 +76,6 @@ public static class GrpcListener
 
     private static void Listen(KestrelServerOptions kestrel, IPAddress[] addresses, int port, GrpcTlsOptions? tls, HttpProtocols protocols, Func<IPEndPoint, Socket>? listener)
     {
-        kestrel.Limits.MaxConcurrentConnections = MostConnections;
         SslServerAuthenticationOptions? ssl = tls is null ? null : GrpcCertificates.ForServer(tls);
         if (ssl is not null && protocols == HttpProtocols.Http1)
         {

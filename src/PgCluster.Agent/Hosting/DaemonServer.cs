@@ -47,13 +47,14 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     private readonly DaemonHandoff _handoff;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
+    private long _saidRefused;
     private int _streams;
     private volatile bool _isFollowed;
     private bool _isLeftToStreams;
 
     private DaemonServer(DaemonHandoff handoff, ClusterConfig config, bool isPgcm, Action<KestrelServerOptions, Func<string, Func<IPEndPoint, Socket>?>>? listen, TimeProvider time)
     {
-        (_handoff, _transport, _time) = (handoff, new DrainingTransport { Counted = handoff.Record.AddConnections, Time = time }, time);
+        (_handoff, _transport, _time) = (handoff, new DrainingTransport { Counted = handoff.Record.AddConnections, Refused = SayRefused, Time = time }, time);
         var builder = Daemon.CreateBuilder();
         builder.Services.AddRoutingCore();
         builder.Services.AddSingleton<IHostLifetime, SignalsElsewhere>();
@@ -317,4 +318,16 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         _sockets.Add(socket);
         return socket;
     }
+
+    private void SayRefused(IPAddress address)
+    {
+        if (_saidRefused == 0 || _time.GetElapsedTime(_saidRefused) > TimeSpan.FromMinutes(1))
+        {
+            _saidRefused = _time.GetTimestamp();
+            LogRefused(_logger, address, ConnectionLimit.Most, ConnectionLimit.MostOfOneAddress);
+        }
+    }
+
+    [LoggerMessage(5024, LogLevel.Warning, "Connections are refused, one from {Address}: a listener takes {Most}, and {MostOfOne} of one address. Let a packet filter allow known hosts only")]
+    private static partial void LogRefused(ILogger logger, IPAddress address, int most, int mostOfOne);
 }

@@ -22,6 +22,9 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
     /// <summary>Told of each connection: 1 when it has come, -1 when it has ended.</summary>
     public Action<int> Counted { get; init; } = _ => { };
 
+    /// <summary>Told of each connection that is closed because there is no room for it.</summary>
+    public Action<IPAddress> Refused { get; init; } = _ => { };
+
     /// <summary>The clock.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
@@ -90,6 +93,7 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
 
     private sealed class Listener(DrainingTransport transport, IConnectionListener sockets) : IConnectionListener
     {
+        private readonly ConnectionLimit _limit = new();
         private readonly TaskCompletionSource _unbound = new(TaskCreationOptions.RunContinuationsAsynchronously);
         private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -101,15 +105,23 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
         public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
         {
             await Task.WhenAny(transport._opened.Task, _unbound.Task).WaitAsync(cancellationToken).ConfigureAwait(false);
-            var connection = _unbound.Task.IsCompleted ? null : await sockets.AcceptAsync(cancellationToken).ConfigureAwait(false);
-            if (connection is null)
+            while (!_unbound.Task.IsCompleted && await sockets.AcceptAsync(cancellationToken).ConfigureAwait(false) is { } connection)
             {
-                _ended.TrySetResult();
-                return null;
+                var address = (connection.RemoteEndPoint as IPEndPoint)?.Address ?? IPAddress.None;
+                if (_limit.TryEnter(address))
+                {
+                    connection.ConnectionClosed.Register(() => _limit.Leave(address));
+                    transport.Add(connection);
+                    return connection;
+                }
+
+                // Closed before the next one is taken. Kestrel's own limit would write a line of the log for each.
+                transport.Refused(address);
+                await connection.DisposeAsync().ConfigureAwait(false);
             }
 
-            transport.Add(connection);
-            return connection;
+            _ended.TrySetResult();
+            return null;
         }
 
         public ValueTask UnbindAsync(CancellationToken cancellationToken = default)

@@ -27,7 +27,7 @@ public static class Checkup
     public static IReadOnlyList<PreflightCheck> Run(CheckupFacts facts)
     {
         ArgumentNullException.ThrowIfNull(facts);
-        return [.. Store(facts.View.Store), .. Agents(facts.View), .. Primary(facts), .. Standbys(facts.View), .. Agreement(facts), .. Clocks(facts), .. Automation(facts), .. Certificates(facts.Config), .. Servers(facts), .. PoolerCheckup.Run(facts)];
+        return [.. Store(facts.View.Store), .. Agents(facts.View), .. Primary(facts), .. Standbys(facts.View), .. Agreement(facts), .. Clocks(facts), .. Automation(facts), .. AccessCheckup.Run(facts.Config, facts.OpenFiles), .. Servers(facts), .. PoolerCheckup.Run(facts)];
     }
 
     /// <summary>True when nothing failed; warnings are for people.</summary>
@@ -248,17 +248,6 @@ public static class Checkup
                 "name synchronous standbys, or bring them back", Reason.DataLossNotAllowed),
             var outlook => new("Successor", CheckStatus.Passed, $"{outlook.Winner} would take over: {outlook.Evidence}"),
         };
-    }
-
-    private static IEnumerable<PreflightCheck> Certificates(ClusterConfig config)
-    {
-        if (config.Tls.Enabled)
-        {
-            yield return CertificateRoles.AreApart(config)
-                ? new("CertificateRoles", CheckStatus.Passed, $"besides the cluster's hosts {string.Join(", ", config.Tls.Operators)} may change it")
-                : new("CertificateRoles", CheckStatus.Warning, "every certificate of the CA commands the cluster, also that of a load balancer or a monitoring host",
-                    "name the certificates of the people and scripts who administer it in tls.operators, on every host");
-        }
     }
 
     private static IEnumerable<PreflightCheck> Servers(CheckupFacts facts)

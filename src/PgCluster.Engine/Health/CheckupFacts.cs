@@ -36,4 +36,7 @@ public sealed record CheckupFacts
 
     /// <summary>Of each server that let this caller ask, its settings.</summary>
     public IReadOnlyDictionary<string, ServerSettings> Settings { get; init; } = new Dictionary<string, ServerSettings>();
+
+    /// <summary>The configuration's secrets and logs that every user of this machine can read.</summary>
+    public IReadOnlyList<string> OpenFiles { get; init; } = [];
 }
