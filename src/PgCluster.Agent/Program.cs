@@ -9,6 +9,8 @@ if (args is [GuardCommand.Name, var dataDirectory])
     return await GuardCommand.RunAsync(dataDirectory).ConfigureAwait(false);
 }
 
+Console.SetOut(new VisibleWriter(Console.Out));
+Console.SetError(new VisibleWriter(Console.Error));
 var root = new RootCommand("High availability for PostgreSQL that can be scripted.")
 {
     SuperviseCommand.Create(),

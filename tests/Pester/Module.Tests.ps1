@@ -256,6 +256,11 @@ Describe 'The views' {
         @($view.TableControl.TableRowEntries.TableRowEntry.TableColumnItems.TableColumnItem).Count | Should -Be $headers.Count
     }
 
+    It 'shows control characters in place of obeying them' {
+        $text = [PgCluster.StepReport]::new('stop', 'Run', 'pg01', 0, 0, $false, "`e[2Jgone") | Out-String -Width 200
+        $text | Should -Match '\\x1b\[2Jgone'
+    }
+
     It 'names only types and properties that exist' {
         $assembly = [PgCluster.ClusterNode].Assembly
         foreach ($view in $formats.Configuration.ViewDefinitions.View) {

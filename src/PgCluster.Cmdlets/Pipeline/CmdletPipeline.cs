@@ -54,13 +54,13 @@ public sealed class CmdletPipeline : IDisposable
     public Task WriteErrorAsync(ErrorRecord error) => WriteBoundedAsync(cmdlet => cmdlet.WriteError(error));
 
     /// <summary>What is being done to whom.</summary>
-    public void Verbose(string text) => Post(cmdlet => cmdlet.WriteVerbose(text));
+    public void Verbose(string text) => Post(cmdlet => cmdlet.WriteVerbose(VisibleText.Of(text)));
 
     /// <summary>Detail for those who look for a fault.</summary>
-    public void Debug(string text) => Post(cmdlet => cmdlet.WriteDebug(text));
+    public void Debug(string text) => Post(cmdlet => cmdlet.WriteDebug(VisibleText.Of(text)));
 
     /// <summary>Something unexpected that does not keep the cmdlet from going on.</summary>
-    public void Warning(string text) => Post(cmdlet => cmdlet.WriteWarning(text));
+    public void Warning(string text) => Post(cmdlet => cmdlet.WriteWarning(VisibleText.Of(text)));
 
     /// <summary>
     /// A warning that is seen also while the cmdlet is being stopped, when PowerShell takes nothing on its streams any more: then it
@@ -73,7 +73,7 @@ public sealed class CmdletPipeline : IDisposable
             {
                 if (!_token.IsCancellationRequested)
                 {
-                    cmdlet.WriteWarning(text);
+                    cmdlet.WriteWarning(VisibleText.Of(text));
                     return;
                 }
             }
@@ -82,7 +82,7 @@ public sealed class CmdletPipeline : IDisposable
                 // Stopped in this very moment: the host it is.
             }
 
-            cmdlet.Host?.UI?.WriteWarningLine(text);
+            cmdlet.Host?.UI?.WriteWarningLine(VisibleText.Of(text));
         },
         Refuse: null,
         Always: true));
@@ -93,9 +93,9 @@ public sealed class CmdletPipeline : IDisposable
         lock (_gate)
         {
             // What is shown later must not change under the hands of who wrote it.
-            _progress[record.ActivityId] = new ProgressRecord(record.ActivityId, record.Activity, record.StatusDescription)
+            _progress[record.ActivityId] = new ProgressRecord(record.ActivityId, VisibleText.Of(record.Activity), VisibleText.Of(record.StatusDescription))
             {
-                CurrentOperation = record.CurrentOperation,
+                CurrentOperation = record.CurrentOperation is { } current ? VisibleText.Of(current) : null,
                 ParentActivityId = record.ParentActivityId,
                 PercentComplete = record.PercentComplete,
                 SecondsRemaining = record.SecondsRemaining,
@@ -143,6 +143,7 @@ public sealed class CmdletPipeline : IDisposable
     /// <exception cref="PgCmdletException">There is nobody to ask.</exception>
     public async Task<(bool Yes, bool WhatIf)> ShouldProcessAsync(string description, string warning, string caption, bool isSevere)
     {
+        (description, warning) = (VisibleText.Of(description), VisibleText.Of(warning));
         var answer = await AskAsync<(bool Yes, bool WhatIf)?>(cmdlet =>
         {
             if (Question.IsInVain(cmdlet, isSevere))
@@ -161,7 +162,7 @@ public sealed class CmdletPipeline : IDisposable
     /// <summary>ShouldContinue: a question that -Confirm:$false does not answer.</summary>
     /// <param name="query">The question.</param>
     /// <param name="caption">Its title.</param>
-    public Task<bool> ShouldContinueAsync(string query, string caption) => AskAsync(cmdlet => cmdlet.ShouldContinue(query, caption));
+    public Task<bool> ShouldContinueAsync(string query, string caption) => AskAsync(cmdlet => cmdlet.ShouldContinue(VisibleText.Of(query), caption));
 
     /// <inheritdoc/>
     public void Dispose() => _queue.Dispose();
