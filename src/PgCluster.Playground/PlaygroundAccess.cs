@@ -52,11 +52,11 @@ internal static class PlaygroundAccess
     /// <summary>Where its certificates are.</summary>
     internal static TlsConfig Certificates(PlaygroundPaths paths) => new() { CaFile = paths.Of("ca.crt"), CertFile = paths.Of("host.crt"), KeyFile = paths.Of("host.key") };
 
-    /// <summary>Writes one certificate for all its hosts, of an authority that signs no other.</summary>
+    /// <summary>Writes one certificate for all its hosts, of an authority that signs no other. A node's name makes it a member's.</summary>
     internal static void WriteCertificates(PlaygroundState state, PlaygroundPaths paths, TimeProvider time, Action<string, string> write)
     {
         using var authority = new CertificateAuthority(time, $"playground {state.Name}");
-        var (certificate, key) = authority.Issue("host", [.. state.Poolers.Select(pooler => IPAddress.Parse(pooler.Host)).Except([IPAddress.Loopback])]);
+        var (certificate, key) = authority.Issue(state.Servers[0].Name, [.. state.Poolers.Select(pooler => IPAddress.Parse(pooler.Host)).Except([IPAddress.Loopback])]);
         var files = Certificates(paths);
         write(files.CaFile, authority.Certificate);
         write(files.CertFile, certificate);

@@ -1,7 +1,6 @@
 using System.Net;
 using Grpc.Core;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Protos.V1;
 using PgCluster.Tests.Integration.Fixtures;
@@ -20,7 +19,7 @@ public sealed class TlsTests(ClusterLab lab) : IClassFixture<ClusterLab>
         await lab.WaitUntilSoundAsync();
         using var ours = new TestCertificates(IPAddress.Loopback);
         using var others = new TestCertificates(IPAddress.Loopback);
-        var server = Readable(ours.Server);
+        var server = ours.CopyServerTo(lab.Info.Path);
         var environment = new Dictionary<string, string?>
         {
             ["PGCLUSTER_TLS_CA_FILE"] = server.CaFile,
@@ -76,19 +75,5 @@ public sealed class TlsTests(ClusterLab lab) : IClassFixture<ClusterLab>
         // Without the handshake there is not even an answer to refuse with.
         using var http = new HttpClient();
         await Assert.ThrowsAnyAsync<HttpRequestException>(() => http.GetAsync(new Uri($"http://{lab.Config.Nodes[0].Http}/health"), Token));
-    }
-
-    /// <summary>Where the user the agents run as can read them, as a service's own key is.</summary>
-    private GrpcTlsOptions Readable(GrpcTlsOptions tls)
-    {
-        string Copy(string file)
-        {
-            var copy = Path.Combine(lab.Info.Path, Path.GetFileName(file));
-            File.Copy(file, copy, overwrite: true);
-            (OsAccount.IsRoot ? OsAccount.Find("postgres") : null)?.Own(copy);
-            return copy;
-        }
-
-        return new GrpcTlsOptions(Copy(tls.CaFile), Copy(tls.CertFile!), Copy(tls.KeyFile!));
     }
 }

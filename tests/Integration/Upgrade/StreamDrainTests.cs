@@ -199,6 +199,23 @@ public sealed class StreamDrainTests : IAsyncDisposable
         Assert.Equal("pg02", (await call).MigratingTo);
     }
 
+    [Theory]
+    [InlineData("127.0.0.0/24", true)]
+    [InlineData("127.0.0.9", false)]
+    public async Task That_client_is_served_from_the_addresses_that_are_named(string clients, bool isServed)
+    {
+        await StartAsync();
+        var node = new NodeConfig { Name = "pg01", Host = "127.0.0.1", Agent = _address, Http = _address, Pgcm = new HostPort("127.0.0.1", _ports.Take()) };
+        await using var listener = new PgcmListener(node, new ClusterConfig { Name = "it", Agent = new AgentConfig { PgcmClients = [clients] } }, _handoff, TimeProvider.System);
+        await listener.StartAsync(new PgcmFailoverService([], new Migration(Task.FromResult(("pg02", "127.0.0.1"))), TimeProvider.System));
+        listener.Open();
+        using var channel = GrpcConnection.Open(new Uri($"http://{node.Pgcm}"));
+
+        var refusal = await Record.ExceptionAsync(async () => await new Protos.Pgcm.Failover.FailoverClient(channel).migrateAsync(new Protos.Pgcm.Empty(), cancellationToken: Token));
+
+        Assert.Equal(isServed ? null : StatusCode.PermissionDenied, ((RpcException?)refusal)?.StatusCode);
+    }
+
     private async Task StartAsync(TimeSpan? drainTimeout = null)
     {
         var config = new ClusterConfig { Name = "demo", Agent = new AgentConfig { HandoffDirectory = _directory, DrainTimeout = drainTimeout ?? DrainTimeout } };

@@ -1,0 +1,170 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Runtime.Versioning;
+using Grpc.Core;
+using PgCluster.Adapters.Grpc;
+using PgCluster.Adapters.Process;
+using PgCluster.Agent.Hosting;
+using PgCluster.Client;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Membership;
+using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Topology;
+using PgCluster.Protos.V1;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Access;
+
+/// <summary>What somebody who has one thing does not get by it: an operator's certificate, a way to etcd, a way to a port.</summary>
+[Trait("Run", "all")]
+[SupportedOSPlatform("linux")]
+public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedLab>
+{
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Any_operator_moves_the_primary_and_only_a_named_one_may_lose_commits()
+    {
+        await using var plain = lab.As(lab.People.Scraper);
+        var moved = await RunAsync(plain, new FailoverRequest { Target = await lab.StandbyAsync(), Actor = "somebody else" });
+        Assert.True(moved.Outcome == OperationOutcome.Succeeded, moved.Error);
+        Assert.Equal("scraper", (await plain.GetHistoryAsync(Token)).Single(r => r.Id == moved.Id).Certificate);
+        Assert.Contains("Promote by scraper", lab.LogOf("agent-" + moved.NewPrimary), StringComparison.Ordinal);
+
+        var forced = new FailoverRequest { Target = await lab.StandbyAsync(), Force = true, AllowDataLoss = true };
+        await lab.KillAsync("agent-" + moved.NewPrimary);
+        await lab.EndPostmasterAsync(moved.NewPrimary!, UnixSignal.Kill);
+        await using var named = lab.As(lab.People.Client);
+        await Poll.UntilAsync("its lease has ended", async () => (await named.PlanFailoverAsync(forced, Token)).Steps.Count > 0);
+        Assert.Equal(Reason.NotPermitted, (await Assert.ThrowsAsync<PgClusterException>(() => RunAsync(plain, forced))).Reason);
+
+        // What the caller's own file says counts for nothing at the agent.
+        await using var bold = lab.As(lab.People.Scraper, mayLoseData: "scraper");
+        var refused = await RunAsync(bold, forced);
+        Assert.Contains("'scraper' may not accept the loss", refused.Error, StringComparison.Ordinal);
+        Assert.Equal(NodeRole.Standby, (await lab.Peers.Node(forced.Target).GetStatusAsync(Token)).Postgres.Role);
+
+        var report = await RunAsync(named, forced);
+        await lab.StartAgainAsync("agent-" + moved.NewPrimary);
+        Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
+
+        static async Task<OperationReport> RunAsync(ClusterConnection cluster, FailoverRequest request) =>
+            await cluster.RunFailoverAsync(await cluster.PlanFailoverAsync(request, Token), request, null, Token);
+    }
+
+    [Fact]
+    public async Task An_agent_connects_to_no_address_that_a_caller_names()
+    {
+        var agent = lab.Peers.Node(await lab.StandbyAsync());
+        using var elsewhere = new TcpListener(IPAddress.Loopback, 0);
+        elsewhere.Start();
+        var named = new UpstreamAddress(await lab.PrimaryAsync(), "127.0.0.1", ((IPEndPoint)elsewhere.LocalEndpoint).Port);
+
+        await agent.SurveyAsync([named], Token);
+        await agent.InspectRejoinAsync(named, Token);
+        var unknown = await Assert.ThrowsAsync<PgClusterException>(() => agent.SurveyAsync([named with { Name = "pg09" }], Token));
+
+        Assert.Equal(Reason.NodeNotFound, unknown.Reason);
+        Assert.False(elsewhere.Pending());
+    }
+
+    [Fact]
+    public async Task Records_in_etcd_bring_no_bad_host_and_no_paths()
+    {
+        var standby = await lab.StandbyAsync();
+        var (data, log) = (Path.Combine(lab.Info.Path, "elsewhere"), Path.Combine(lab.Info.Path, ".profile"));
+
+        await lab.Store.PutAsync(StoreKeys.Members + "pg09", new MemberRecord { Host = "all trust\n#", Agent = "127.0.0.1:1", Http = "127.0.0.1:2" }.ToJson(), null, Token);
+        await Poll.UntilAsync("the agent names it", () => lab.LogOf("agent-" + standby).Contains("/members/pg09 in etcd is left out: its host", StringComparison.Ordinal));
+        Assert.Equal(["pg01", "pg02"], await lab.Cluster.GetNodeNamesAsync(Token));
+
+        await lab.Store.PutAsync(StoreKeys.Members + standby, new MemberRecord { DataDirectory = data, LogFile = log }.ToJson(), null, Token);
+        await Poll.UntilAsync("the agent names them", () => lab.LogOf("agent-" + standby).Contains("etcd names data_directory", StringComparison.Ordinal));
+        await lab.StandbyAsync();
+        await lab.EndPostmasterAsync(standby, UnixSignal.Kill);
+        await lab.StandbyAsync();
+        Assert.DoesNotContain([data, log], Path.Exists);
+    }
+
+    [Fact]
+    public async Task The_etcd_of_such_a_playground_wants_its_certificate()
+    {
+        var etcd = lab.Config.Etcd;
+
+        Assert.Contains("true", await AskAsync(new GrpcTlsOptions(etcd.CaFile, etcd.CertFile, etcd.KeyFile)), StringComparison.Ordinal);
+        await Assert.ThrowsAsync<HttpRequestException>(() => AskAsync(new GrpcTlsOptions(etcd.CaFile, null, null)));
+
+        async Task<string> AskAsync(GrpcTlsOptions tls)
+        {
+            using var handler = new SocketsHttpHandler { UseProxy = false, SslOptions = GrpcCertificates.ForClient(tls) };
+            using var http = new HttpClient(handler);
+            return await http.GetStringAsync(new Uri(etcd.Endpoints[0] + "/health"), Token);
+        }
+    }
+
+    [Fact]
+    public async Task A_key_that_all_can_read_is_named_by_the_checkup_and_at_a_start()
+    {
+        var key = lab.Config.Tls.KeyFile;
+        Assert.DoesNotContain(await lab.Cluster.CheckAsync(Token), c => c.Name == "PrivateFiles");
+        File.SetUnixFileMode(key, File.GetUnixFileMode(key) | UnixFileMode.OtherRead);
+
+        Assert.Equal($"chmod o= {key}", Assert.Single(await lab.Cluster.CheckAsync(Token), c => c.Name == "PrivateFiles").Remedy);
+        await lab.KillAsync("proxy-app");
+        await lab.StartAgainAsync("proxy-app");
+        await Poll.UntilAsync("the proxy names it", () => lab.LogOf("proxy-app").Contains($"chmod o= {key}", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task More_connections_than_the_leader_has_files_cost_no_lease_and_a_long_message_is_refused()
+    {
+        await lab.StandbyAsync();
+        var name = await lab.PrimaryAsync();
+        var address = lab.Config.Nodes.Single(n => n.Name == name).Agent;
+        await lab.KillAsync("agent-" + name);
+        await lab.StartAgainAsync("agent-" + name, new Dictionary<string, string?> { ["DOTNET_GCHeapHardLimit"] = "0x8000000" });
+        await lab.StandbyAsync();
+        var (agent, server, term) = (lab.Process("agent-" + name), lab.Postmaster(name), await TermAsync());
+        await ProgramRunner.RunCheckedAsync(
+            new ProgramCommand("prlimit", [$"--pid={agent.Pid}", $"--nofile={ConnectionLimit.Most + 800}"]) { Account = GuardedLab.Account }, Reason.Internal, Poll.Budget, TimeProvider.System, Token);
+        List<Socket> sockets = [];
+        try
+        {
+            // One address leaves room for the others.
+            await ConnectAsync("127.0.0.2", ConnectionLimit.Most + 100);
+            await AskAsync(client => client.GetStatusAsync(new GetStatusRequest(), cancellationToken: Token));
+            await ConnectAsync("127.0.0.3", ConnectionLimit.MostOfOneAddress);
+            await ConnectAsync("127.0.0.4", ConnectionLimit.MostOfOneAddress);
+            await lab.WaitUntilLedAsync();
+            Assert.InRange(Directory.GetFileSystemEntries($"/proc/{agent.Pid}/fd").Length, 1, ConnectionLimit.Most + 700);
+        }
+        finally
+        {
+            sockets.ForEach(socket => socket.Dispose());
+        }
+
+        await Poll.UntilAsync("there is room again", async () => await Record.ExceptionAsync(() => AskAsync(client => client.GetStatusAsync(new GetStatusRequest(), cancellationToken: Token))) is null);
+        var tooLong = await Assert.ThrowsAsync<RpcException>(() => AskAsync(client => client.AdjustRolesAsync(new AdjustRolesRequest { Why = new string('x', 5 << 20) }, cancellationToken: Token)));
+        Assert.Equal(StatusCode.ResourceExhausted, tooLong.StatusCode);
+        Assert.Equal((true, true, term), (agent.IsRunning, server.IsRunning, await TermAsync()));
+        Assert.InRange(lab.LogOf("agent-" + name).Split('\n').Count(line => line.Contains("Connections are refused", StringComparison.Ordinal)), 1, 5);
+
+        async Task<string?> TermAsync() => LeaderBeat.FromJson((await lab.Store.GetAsync(StoreKeys.LeaderBeat, Token))?.Value)?.Term;
+
+        async Task AskAsync<T>(Func<NodeAgent.NodeAgentClient, AsyncUnaryCall<T>> call)
+        {
+            using var channel = GrpcConnection.Open(new Uri($"https://{address}"), new GrpcConnectionOptions { Tls = lab.People.Client with { CaFile = lab.Config.Tls.CaFile } });
+            await call(new NodeAgent.NodeAgentClient(channel));
+        }
+
+        async Task ConnectAsync(string from, int count)
+        {
+            for (var i = 0; i < count; i++)
+            {
+                sockets.Add(new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { LingerState = new LingerOption(true, 0) });
+                sockets[^1].Bind(new IPEndPoint(IPAddress.Parse(from), 0));
+                await sockets[^1].ConnectAsync(IPAddress.Loopback, address.Port, Token);
+            }
+        }
+    }
+}

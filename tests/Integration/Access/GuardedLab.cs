@@ -1,0 +1,65 @@
+using PgCluster.Adapters.Grpc;
+using PgCluster.Client;
+using PgCluster.Playground;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Access;
+
+/// <summary>Two nodes under TLS, whose commits wait for nobody, and two operators: "client" may accept the loss of commits, "scraper" may not.</summary>
+public sealed class GuardedLab : ClusterLab
+{
+    public TestCertificates People { get; } = new();
+
+    protected override int Nodes => 2;
+
+    protected override bool Synchronous => false;
+
+    protected override bool Tls => true;
+
+    protected override Dictionary<string, string> Settings => new() { ["failover.mode"] = "manual", ["leader.ttl"] = "10s", ["failover.health_check_timeout"] = "8s" };
+
+    /// <summary>The cluster with the certificate of one of <see cref="People"/>, and perhaps another idea of who may lose data.</summary>
+    public ClusterConnection As(GrpcTlsOptions who, string mayLoseData = "client") => ClusterConnection.Open(
+        Info.ConfigFile, new Dictionary<string, string> { ["tls.cert_file"] = who.CertFile!, ["tls.key_file"] = who.KeyFile!, ["tls.data_loss_operators"] = mayLoseData });
+
+    public string LogOf(string process) => File.ReadAllText(Info.Processes.Single(p => p.Name == process).LogFile);
+
+    /// <summary>Until one leads and the other streams from it: its name.</summary>
+    public async Task<string> StandbyAsync()
+    {
+        await WaitUntilLedAsync();
+        string? standby = null;
+        await Poll.UntilAsync("a failover may run", async () => (standby = await Cluster.PlanFailoverAsync(await ToOtherAsync(), Token) is { Steps.Count: > 0 } plan ? plan.To : null) is not null);
+        return standby!;
+
+        async Task<FailoverRequest> ToOtherAsync() => new() { Target = await PrimaryAsync() == "pg01" ? "pg02" : "pg01" };
+    }
+
+    public override async ValueTask DisposeAsync()
+    {
+        await base.DisposeAsync();
+        People.Dispose();
+    }
+
+    protected override PlaygroundManager MakeManager() => new(null, TimeProvider.System, _ => new Launcher(this), () => PlaygroundPrograms.Find());
+
+    private sealed class Launcher(GuardedLab lab) : IPlaygroundLauncher
+    {
+        private readonly AgentLauncher _agents = new(TestAgent.Path);
+
+        public bool StartsAgents => true;
+
+        public void Validate() => _agents.Validate();
+
+        public Task LaunchAsync(PlaygroundRun run, CancellationToken cancellationToken)
+        {
+            File.AppendAllText(PlaygroundAccess.Certificates(run.Paths).CaFile, "\n" + File.ReadAllText(lab.People.CaFile));
+            run.Write(run.Paths.Config, PlaygroundFiles.ClusterToml(
+                run.State, run.Paths, run.Programs, new Dictionary<string, string>(lab.Settings) { ["tls.operators"] = "client,scraper", ["tls.data_loss_operators"] = "client" }));
+            return _agents.LaunchAsync(run, cancellationToken);
+        }
+
+        public Task<string?> FindMissingAsync(PlaygroundRun run, CancellationToken cancellationToken) => _agents.FindMissingAsync(run, cancellationToken);
+    }
+}
