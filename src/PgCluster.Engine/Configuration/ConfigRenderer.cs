@@ -7,6 +7,10 @@ namespace PgCluster.Engine.Configuration;
 /// </summary>
 public static class ConfigRenderer
 {
+    // The first release refuses a file that has these, and a cluster has one file while an upgrade rolls: they are comments until somebody sets them.
+    static readonly string[] Later =
+        ["tls.operators", "tls.data_loss_operators", "postgres.ca_file", "postgres.authentication", "agent.pgcm_clients", "rejoin.logical_slots", "poolers.ca_file"];
+
     /// <summary>Writes every option.</summary>
     /// <param name="config">The configuration.</param>
     /// <param name="comments">
@@ -40,7 +44,11 @@ public static class ConfigRenderer
                         AppendComment(toml, Comment(option, origins?[$"{path}.{option.Name}"]));
                     }
 
-                    toml.Append(option.Name).Append(" = ").Append(value).Append('\n');
+                    var isComment = value == option.DefaultText && Later.Contains(option.Path);
+                    if (comments || !isComment)
+                    {
+                        toml.Append(isComment ? "# " : "").Append(option.Name).Append(" = ").Append(value).Append('\n');
+                    }
                 }
             }
         }

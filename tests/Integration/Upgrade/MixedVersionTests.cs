@@ -10,6 +10,7 @@ namespace PgCluster.Tests.Integration.Upgrade;
 
 /// <summary>Agents and proxies of the first release and today's in one cluster, as they are while an upgrade rolls, and while it is taken back.</summary>
 [Trait("Run", "soak")]
+[Collection(nameof(ReleasedAgent))]
 public sealed class MixedVersionTests(UpgradeLab lab, ReleasedAgent released) : IClassFixture<UpgradeLab>, IClassFixture<ReleasedAgent>
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;

@@ -79,12 +79,15 @@ public sealed class ConfigRendererTests
     }
 
     [Fact]
-    public void Every_option_is_rendered()
+    public void Every_option_is_rendered_and_those_that_the_first_release_would_refuse_as_comments()
     {
-        var rendered = ConfigTexts.Load(ConfigRenderer.Render(Unusual, comments: false));
+        const int OfFirstRelease = 100;
+        var text = ConfigRenderer.Render(Unusual, comments: true);
+        var rendered = ConfigTexts.Load(text);
 
-        Assert.All(ConfigSchema.Options, option =>
-            Assert.Equal(ConfigSource.File, rendered.Origins[option.IsInArray ? $"{option.Section}[1].{option.Name}" : option.Path].Source));
+        var later = ConfigSchema.Options.Where(option => rendered.Origins[option.IsInArray ? $"{option.Section}[1].{option.Name}" : option.Path].Source != ConfigSource.File).ToList();
+        Assert.Equal(OfFirstRelease, ConfigSchema.Options.Count - later.Count);
+        Assert.All(later, option => Assert.Contains($"\n# {option.Name} = {option.DefaultText}\n", text, StringComparison.Ordinal));
     }
 
     [Fact]

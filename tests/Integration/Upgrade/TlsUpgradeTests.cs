@@ -1,0 +1,53 @@
+using PgCluster.Playground;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Upgrade;
+
+/// <summary>A cluster that the first release has begun under TLS, and whose daemons are replaced one after the other.</summary>
+[Trait("Run", "soak")]
+[Collection(nameof(ReleasedAgent))]
+public sealed class TlsUpgradeTests(ReleasedAgent released) : IClassFixture<ReleasedAgent>
+{
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task It_goes_on_with_its_files_and_is_told_that_its_certificates_have_no_roles()
+    {
+        released.Require();
+        await using var lab = new Lab(released.Program);
+        await lab.InitializeAsync();
+        await lab.WaitUntilSoundAsync();
+        var (today, _) = await AgentProgram.PrepareAsync(TestAgent.Path, ClusterLab.Account, Path.Combine(lab.Info.Path, "today"), TimeProvider.System, Token);
+        var server = lab.Postmaster("pg01");
+
+        await using var meter = await lab.StartWritersAsync(4);
+        foreach (var daemon in lab.Info.Processes.Select(p => p.Name).Where(name => name.Split('-')[0] is "agent" or "proxy"))
+        {
+            var before = lab.Process(daemon);
+            await lab.StartAgainAsync(daemon, program: today);
+            await Poll.UntilAsync($"the {daemon} before has ended", () => !before.IsRunning);
+            await lab.WaitUntilSoundAsync();
+        }
+
+        Assert.True(server.IsRunning);
+        using var client = lab.StartCommandLineOf(released.Program, "failover", "--yes", "--target", "pg02");
+        var output = await Task.WhenAll(client.StandardOutput.ReadToEndAsync(Token), client.StandardError.ReadToEndAsync(Token));
+        await client.WaitForExitAsync(Token);
+        Assert.True(client.ExitCode == 0, string.Concat(output));
+        await lab.WaitUntilSoundAsync();
+        var gap = await meter.StopAsync(CancellationToken.None);
+        Assert.Empty(gap.Errors);
+        Assert.Equal((0L, "pg02"), (gap.LostCommits, await lab.PrimaryAsync()));
+        Assert.Contains(await lab.Cluster.CheckAsync(Token), c => c is { Name: "CertificateRoles", Status: CheckStatus.Warning });
+    }
+
+    private sealed class Lab(string program) : UpgradeLab
+    {
+        protected override int Nodes => 2;
+
+        protected override bool Tls => true;
+
+        protected override PlaygroundManager MakeManager() => new(null, TimeProvider.System, _ => new AgentLauncher(program), () => PlaygroundPrograms.Find());
+    }
+}
