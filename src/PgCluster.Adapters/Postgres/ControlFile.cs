@@ -87,6 +87,18 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
             ? value
             : throw new PgClusterException(Reason.PostgresUnavailable, $"pg_controldata says nothing of '{name}'.");
 
+        T Number<T>(string name, Func<string, T> parse)
+        {
+            try
+            {
+                return parse(Field(name));
+            }
+            catch (Exception e) when (e is FormatException or OverflowException)
+            {
+                throw new PgClusterException(Reason.PostgresUnavailable, $"pg_controldata says '{Field(name)}' of '{name}', which is no number.", e);
+            }
+        }
+
         return new ControlFile(
             Field("Database cluster state") switch
             {
@@ -99,9 +111,9 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
                 "in production" => ControlState.InProduction,
                 var other => throw new PgClusterException(Reason.PostgresUnavailable, $"pg_controldata says the state is '{other}'."),
             },
-            ulong.Parse(Field("Database system identifier"), CultureInfo.InvariantCulture),
-            Lsn.Parse(Field("Latest checkpoint location")),
-            int.Parse(Field("Latest checkpoint's TimeLineID"), CultureInfo.InvariantCulture));
+            Number("Database system identifier", value => ulong.Parse(value, CultureInfo.InvariantCulture)),
+            Number("Latest checkpoint location", Lsn.Parse),
+            Number("Latest checkpoint's TimeLineID", value => int.Parse(value, CultureInfo.InvariantCulture)));
     }
 
     private static bool HasValidChecksum(ReadOnlySpan<byte> bytes)

@@ -95,13 +95,14 @@ internal sealed class WalReader : IDisposable
             return null;
         }
 
-        var bytes = new byte[header];
-        if (Collect(begin, bytes) is not { } end)
+        // Only its header is kept: what follows the last record may claim to be a gigabyte long.
+        var bytes = new byte[RecordHeader];
+        if (Collect(begin, (int)header, bytes, out var crc) is not { } end)
         {
             return Overwritten(begin);
         }
 
-        var crc = Update(Update(uint.MaxValue, bytes.AsSpan(RecordHeader)), bytes.AsSpan(0, ChecksumAt));
+        crc = Update(crc, bytes.AsSpan(0, ChecksumAt));
         if (~crc != BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(ChecksumAt)))
         {
             return null;
@@ -119,15 +120,16 @@ internal sealed class WalReader : IDisposable
 
     public void Dispose() => _segment.File?.Dispose();
 
-    /// <summary>Copies a record from the pages it spans. Where it ends, or null when a page is not its continuation.</summary>
-    private ulong? Collect(ulong begin, byte[] bytes)
+    /// <summary>Reads a record's header and sums up the rest, across pages. Where it ends; null when a page does not continue it.</summary>
+    private ulong? Collect(ulong begin, int length, byte[] header, out uint crc)
     {
+        crc = uint.MaxValue;
         var at = begin;
-        for (var done = 0; done < bytes.Length;)
+        for (var done = 0; done < length;)
         {
             if (done > 0)
             {
-                if (!LoadPage(at, true, out _) || BinaryPrimitives.ReadUInt32LittleEndian(_page.AsSpan(16)) != (uint)(bytes.Length - done))
+                if (!LoadPage(at, true, out _) || BinaryPrimitives.ReadUInt32LittleEndian(_page.AsSpan(16)) != (uint)(length - done))
                 {
                     return null;
                 }
@@ -136,8 +138,10 @@ internal sealed class WalReader : IDisposable
             }
 
             var inPage = (int)(at % (ulong)_page.Length);
-            var count = Math.Min(bytes.Length - done, _page.Length - inPage);
-            _page.AsSpan(inPage, count).CopyTo(bytes.AsSpan(done));
+            var count = Math.Min(length - done, _page.Length - inPage);
+            var ofHeader = Math.Clamp(RecordHeader - done, 0, count);
+            _page.AsSpan(inPage, ofHeader).CopyTo(header.AsSpan(Math.Min(done, RecordHeader)));
+            crc = Update(crc, _page.AsSpan(inPage + ofHeader, count - ofHeader));
             done += count;
             at += (ulong)count;
         }

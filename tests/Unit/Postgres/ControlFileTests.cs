@@ -1,10 +1,11 @@
 using System.Buffers.Binary;
 using System.Numerics;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Postgres;
 
-public sealed class ControlFileTests
+public sealed class ControlFileTests : ParserProperties
 {
     private const string Printed = """
         pg_control version number:            1300
@@ -57,6 +58,15 @@ public sealed class ControlFileTests
         Assert.Null(ControlFile.TryParse(Make(1200, 6, 288)));
         Assert.NotNull(ControlFile.TryParse(Make(1700, 6, 288)));
         Assert.NotNull(ControlFile.TryParse(Make(1800, 6, 296)));
+    }
+
+    protected override Task TryAsync(Random random)
+    {
+        var bytes = Make(1300, random.Next(7), 288)[..600];
+
+        Assert.Contains(ControlFile.TryParse(Damage(random, bytes)), new[] { null, Assert.IsType<ControlFile>(ControlFile.TryParse(bytes)) });
+        AssertNoneOr<PgClusterException>(Record.Exception(() => ControlFile.ParseText(Damage(random, Printed))));
+        return Task.CompletedTask;
     }
 
     private static byte[] Make(uint version, int state, int checksumAt)

@@ -2,10 +2,11 @@ using System.Buffers.Binary;
 using System.Numerics;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Rejoin;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Postgres;
 
-public sealed class WalReaderTests : IDisposable
+public sealed class WalReaderTests : ParserProperties, IDisposable
 {
     private const int Page = 8192;
     private const int Segment = 1 << 20;
@@ -111,6 +112,33 @@ public sealed class WalReaderTests : IDisposable
         Assert.Equal((timeline, number), WalSegment.Parse(name, (ulong)bytes));
         Assert.Null(WalSegment.Parse(name + ".partial", (ulong)bytes));
         Assert.Null(WalSegment.Parse("archive_status", (ulong)bytes));
+    }
+
+    protected override Task TryAsync(Random random)
+    {
+        const int Used = 4 * Page;
+        (_at, _previous) = (Segment, 0);
+        Array.Clear(_wal, 0, Used);
+        var records = Enumerable.Range(0, 6).Select(_ => (Begin: Append(random.Next(24, 5000)), End: (Lsn?)new Lsn(_at))).ToList();
+        Assert.Equal(records[^1].End, FindEnd(_wal[..Used]));
+        Assert.Contains(FindEnd(Damage(random, _wal[..Used])), records.Select(r => r.End).Append(null));
+
+        // A false length ends the WAL before that record, and takes no memory.
+        var broken = random.Next(1, records.Count);
+        _wal[records[broken].Begin.Value - Segment + 3] = (byte)random.Next(1, 256);
+        var allocated = GC.GetAllocatedBytesForCurrentThread();
+        Assert.Equal(records[broken - 1].End, FindEnd(_wal[..Used]));
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - allocated, 0, Segment);
+
+        AssertNoneOr<FormatException>(Record.Exception(() => TimelineHistory.Parse(3, Damage(random, "1\t0/100080\tx\n2\t1/A0\ty\n"))));
+        return Task.CompletedTask;
+
+        Lsn? FindEnd(byte[] segment)
+        {
+            File.WriteAllBytes(Path.Combine(_directory, WalSegment.Name(1, 1, Segment)), segment);
+            using var reader = Open();
+            return reader.FindEnd(records[0].Begin);
+        }
     }
 
     private WalReader Open() => new(_directory, new TimelineHistory(1, []), Segment, Page);
