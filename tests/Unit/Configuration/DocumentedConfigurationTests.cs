@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using PgCluster.Engine.Access;
 using PgCluster.Tests.Unit.Architecture;
 
 namespace PgCluster.Tests.Unit.Configuration;
@@ -40,6 +41,7 @@ public sealed partial class DocumentedConfigurationTests
         Assert.Equal(["pg01", "pg02", "pg03"], config.Nodes.Select(n => n.Name));
         Assert.All(config.Nodes, n => Assert.NotEmpty(n.DataDirectory));
         Assert.Equal(4, config.Poolers.Count);
+        Assert.DoesNotContain(AccessCheckup.Run(config, []), check => check.Status != CheckStatus.Passed);
     }
 
     [GeneratedRegex(@"^ *```toml\n(?<toml>.*?)^ *```$", RegexOptions.Multiline | RegexOptions.Singleline | RegexOptions.ExplicitCapture)]
