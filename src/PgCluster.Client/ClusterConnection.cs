@@ -1,7 +1,10 @@
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using PgCluster.Adapters;
 using PgCluster.Adapters.Etcd;
+using PgCluster.Adapters.Grpc;
+using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Election;
 using PgCluster.Engine.Events;
@@ -59,7 +62,7 @@ public sealed class ClusterConnection : IAsyncDisposable
     /// <summary>Names of the poolers of the configuration, for completion.</summary>
     public IReadOnlyList<string> PoolerNames => [.. _sites.Last.Config.Poolers.Select(p => p.Name)];
 
-    /// <summary>libpq URI of the way applications take: the first pooler of an application host, else the first of all; to the agents' own database, as their role.</summary>
+    /// <summary>libpq URI of the way applications take: the first pooler of an application host, else the first of all; to the agents' own database, as their role, with its password of postgres.password_file.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PoolerNotFound"/>: the configuration has no pooler.</exception>
     public string ClientUri
     {
@@ -67,7 +70,8 @@ public sealed class ClusterConnection : IAsyncDisposable
         {
             var pooler = _sites.Last.Config.Poolers.OrderBy(p => p.Node.Length > 0).FirstOrDefault()
                 ?? throw new PgClusterException(Reason.PoolerNotFound, "the configuration has no pooler that clients could use");
-            return $"postgresql://{Uri.EscapeDataString(_file.Postgres.User)}@{new PrimaryAddress(pooler.Host, pooler.Port).ToHostAndPort()}/{Uri.EscapeDataString(_file.Postgres.Database)}";
+            var password = PasswordFile.Find(SecretFile.ReadLinesOrNone(_file.Postgres.PasswordFile), pooler.Host, pooler.Port, _file.Postgres.Database, _file.Postgres.User);
+            return $"postgresql://{Uri.EscapeDataString(_file.Postgres.User)}{(password is null ? "" : ":" + Uri.EscapeDataString(password))}@{new PrimaryAddress(pooler.Host, pooler.Port).ToHostAndPort()}/{Uri.EscapeDataString(_file.Postgres.Database)}";
         }
     }
 
@@ -247,8 +251,12 @@ public sealed class ClusterConnection : IAsyncDisposable
         _sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).RestartAsync(mayDrop, planOnly: false, cancellationToken);
 
     /// <summary>What a failover would do and whether it may; changes nothing. The plan has steps exactly when it may run.</summary>
-    public async Task<OperationPlan> PlanFailoverAsync(FailoverRequest request, CancellationToken cancellationToken) =>
-        (await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Failover.AssessAsync(_sites.Meant(request), cancellationToken).ConfigureAwait(false)).Plan;
+    public async Task<OperationPlan> PlanFailoverAsync(FailoverRequest request, CancellationToken cancellationToken)
+    {
+        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
+        var assessment = await site.Failover.AssessAsync(_sites.Meant(request), cancellationToken).ConfigureAwait(false);
+        return DataLossCheck.Restrict(assessment.Plan, site.Config, CertificateNames.Read(_file.Tls.CertFile));
+    }
 
     /// <summary>Runs a plan of <see cref="PlanFailoverAsync"/>; what goes wrong in its steps is in the report.</summary>
     /// <exception cref="PgClusterException">The plan may not run; nothing was changed.</exception>
@@ -630,6 +638,7 @@ public sealed class ClusterConnection : IAsyncDisposable
         return Checkup.Run(new CheckupFacts
         {
             Config = site.Config,
+            OpenFiles = SecretFile.FindOpen(_file),
             View = view,
             Leader = ballot?.Leader,
             LastLeader = ballot?.LastLeader,

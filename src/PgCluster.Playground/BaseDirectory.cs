@@ -78,10 +78,15 @@ internal sealed class BaseDirectory
     {
         if (!OperatingSystem.IsWindows())
         {
+            // The base directory itself is where root has said.
+            using var rights = FileRights.At(path, path == Root ? null : Account);
             Directory.CreateDirectory(path, Shared);
             Account?.Own(path);
         }
     }
+
+    /// <summary>Writes a file that only the playground's user reads.</summary>
+    internal void Write(string path, string content) => DurableFile.Write(path, content, UnixFileMode.UserRead | UnixFileMode.UserWrite, Account);
 
     /// <summary>Takes a lock that other processes see too; it goes with its holder.</summary>
     internal async Task<IDisposable> LockAsync(string name, CancellationToken cancellationToken)
@@ -91,7 +96,8 @@ internal sealed class BaseDirectory
         {
             try
             {
-                return new FileStream(Path.Combine(Root, name), FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
+                using var rights = FileRights.Of(Account);
+                return new FileStream(Path.Combine(Root, name), FileMode.OpenOrCreate, Account is null ? FileAccess.ReadWrite : FileAccess.Read, FileShare.None);
             }
             catch (IOException) when (_time.GetElapsedTime(began) < LockTimeout)
             {

@@ -45,8 +45,14 @@ internal static partial class SuperviseHost
             var attempt = handoff.Next;
             var members = await ReadMembersAsync(store, log, signals.Token).ConfigureAwait(false);
             var membership = new ClusterMembership(loaded.Config, members);
-            if (membership.Config.Nodes.FirstOrDefault(n => n.Name == membership.Config.NodeNamed(nodeName)) is { } self)
+            if (membership.Config.Nodes.FirstOrDefault(n => n.Name == membership.Config.NodeNamed(nodeName)) is { } member)
             {
+                var self = MemberRule.WithOwnPaths(loaded.Config, member, directory => File.Exists(Path.Combine(directory, "PG_VERSION")));
+                if (self != member)
+                {
+                    LogOwnPaths(log, member.DataDirectory, member.LogFile, self.DataDirectory, self.LogFile);
+                }
+
                 await parts.UseAsync(membership.Config, self).ConfigureAwait(false);
                 if (await RunAsync(loaded.File, self, membership, store, parts, handoff, attempt, time, logs, signals.Token).ConfigureAwait(false))
                 {
@@ -101,7 +107,7 @@ internal static partial class SuperviseHost
         var server = DaemonServer.Create(self.Agent, self.Http, config, handoff, time);
         await using (server.ConfigureAwait(false))
         {
-            var pgcmListener = new PgcmListener(self, handoff, time);
+            var pgcmListener = new PgcmListener(self, config, handoff, time);
             await using var __ = pgcmListener.ConfigureAwait(false);
             using var peers = new GrpcClusterPeers(config, time);
             var consensus = new HealthWatch(config, store, time, logs.CreateLogger<HealthWatch>());
@@ -112,7 +118,7 @@ internal static partial class SuperviseHost
 
             var pgcm = new PgcmFailoverService(parts.Poolers, new FailoverMigration(config, store, new FailoverFlow(store, peers, config, time)), time);
             server.Serve(
-                DaemonKeeper.BindService(new DaemonKeeperService(handoff)), NodeAgent.BindService(new NodeAgentService(node.Commands)), PoolerKeeper.BindService(new PoolerKeeperService(parts.Poolers)),
+                DaemonKeeper.BindService(new DaemonKeeperService(handoff)), NodeAgent.BindService(new NodeAgentService(node.Commands, new DataLossCheck(store, peers, config, time, self.Name))), PoolerKeeper.BindService(new PoolerKeeperService(parts.Poolers)),
                 Failover.BindService(pgcm));
             new NodeEndpoints(node, parts.Poolers, health, new HealthGauges(health, consensus, config), config.Name, self.Name, file).Map(server.App);
             var handover = new StopHandover(self.Name, config, store, peers, time, logs.CreateLogger<StopHandover>());
@@ -234,4 +240,7 @@ internal static partial class SuperviseHost
 
     [LoggerMessage(5003, LogLevel.Warning, "The cluster's nodes are those of the file until etcd answers: {Error}")]
     private static partial void LogNotRead(ILogger logger, string error);
+
+    [LoggerMessage(5005, LogLevel.Warning, "etcd names data_directory '{Data}' and log_file '{Log}'; this agent takes '{OwnData}' and '{OwnLog}'. To change them, change its configuration file")]
+    private static partial void LogOwnPaths(ILogger logger, string data, string log, string ownData, string ownLog);
 }

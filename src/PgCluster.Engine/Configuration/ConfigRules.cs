@@ -16,19 +16,25 @@ public static class ConfigRules
         return
         [
             .. AllOrNone(("tls.ca_file", tls.CaFile), ("tls.cert_file", tls.CertFile), ("tls.key_file", tls.KeyFile)),
-            .. OperatorsWithoutCertificates(tls),
+            .. Operators(tls),
             .. AllOrNone(("etcd.cert_file", etcd.CertFile), ("etcd.key_file", etcd.KeyFile)),
             .. AllOrNone(("etcd.user", etcd.User), ("etcd.password_file", etcd.PasswordFile)),
-            .. Unique("nodes", config.Nodes.Select(node => node.Name)),
+            .. NodesApart(config),
             .. Unique("poolers", config.Poolers.Select(pooler => pooler.Name)),
-            .. OneSlotEach(config),
-            .. OneAddressEach(config, "host", node => new HostPort(node.Host, node.Port)),
-            .. OneAddressEach(config, "agent", node => node.Agent),
             .. PgcmAddresses(config),
             .. KnownNodes(config),
             .. SynchronousStandbys(config),
         ];
     }
+
+    /// <summary>Those of them that keep one node from being taken for another.</summary>
+    internal static IEnumerable<ConfigViolation> NodesApart(ClusterConfig config) =>
+    [
+        .. Unique("nodes", config.Nodes.Select(node => node.Name)),
+        .. OneSlotEach(config),
+        .. OneAddressEach(config, "host", node => new HostPort(node.Host, node.Port)),
+        .. OneAddressEach(config, "agent", node => node.Agent),
+    ];
 
     static IEnumerable<ConfigViolation> AllOrNone(params (string Path, string Value)[] options)
     {
@@ -43,11 +49,16 @@ public static class ConfigRules
         }
     }
 
-    static IEnumerable<ConfigViolation> OperatorsWithoutCertificates(TlsConfig tls)
+    static IEnumerable<ConfigViolation> Operators(TlsConfig tls)
     {
         if (tls.Operators.Count > 0 && !tls.Enabled)
         {
             yield return new(["tls.operators", "tls.ca_file"], "tls.operators without tls.ca_file; expected the certificates by whose names operators are known");
+        }
+
+        foreach (var name in tls.DataLossOperators.Except(tls.Operators, StringComparer.OrdinalIgnoreCase))
+        {
+            yield return new(["tls.data_loss_operators", "tls.operators"], $"tls.data_loss_operators has {TomlText.Quote(name)}; expected names that stand in tls.operators too");
         }
     }
 

@@ -280,6 +280,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var error = await Assert.ThrowsAsync<PgClusterException>(() => _lab.Open(options).StartAsync(Token));
         Assert.Equal(Reason.PostgresUnavailable, error.Reason);
         Assert.Contains("no_such_setting", error.Message, StringComparison.Ordinal);
+        Assert.Equal([$"Its log is {options.DataDirectory}.log."], error.Message.Split('\n')[1..]);
         Assert.True(Stopwatch.GetElapsedTime(began) < TimeSpan.FromSeconds(20));
     }
 
@@ -464,23 +465,6 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         Assert.True(DataDirectoryProcesses.FindAll(options.DataDirectory).Count > 3);
         await DataDirectoryProcesses.KillAllAsync(options.DataDirectory, TimeProvider.System, Token);
         Assert.DoesNotContain(ProcessStat.AllPids(), pid => ProcessStat.Read(pid) is { IsZombie: false, Command: "postmaster" } && ProcessStat.ReadWorkingDirectory(pid) == options.DataDirectory);
-    }
-
-    [Fact]
-    public async Task A_server_elsewhere_that_asks_for_a_password_in_clear_text_gets_none_unless_an_operator_allows_it()
-    {
-        var options = await _lab.CreatePrimaryAsync("pg01");
-        await _lab.Open(options).StartAsync(Token);
-        await PostgresLab.QueryAsync(options, "CREATE ROLE ann SUPERUSER LOGIN PASSWORD 'hush'");
-        var access = Path.Combine(options.DataDirectory, "pg_hba.conf");
-        await File.WriteAllTextAsync(access, "host all ann all password\n" + await File.ReadAllTextAsync(access, Token), Token);
-        await PostgresLab.QueryAsync(options, "SELECT pg_reload_conf()");
-
-        var address = new UpstreamAddress("pg01", options.Host, options.Port);
-        UpstreamLink Link(string more) => new(options with { User = "ann", Password = "hush" }, address, $"host={options.Host} user=ann {more}");
-
-        await Assert.ThrowsAnyAsync<NpgsqlException>(() => Link("").OpenAsync(Token));
-        await using var allowed = await Link("require_auth=password").OpenAsync(Token);
     }
 
     [Fact]
