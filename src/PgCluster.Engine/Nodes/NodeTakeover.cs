@@ -217,6 +217,14 @@ internal sealed class NodeTakeover
         {
             var began = _node.History.Now;
             var promotion = await PromoteAndPublishAsync(decided, situation.Server).ConfigureAwait(false);
+            if (situation.Leader is { } before && before.Term != _node.Seat.Term)
+            {
+                // Nor did that agent live to let the clients go on. Beside the looks: a pooler may be gone.
+                var pause = new TakeoverPause(_node.Contacts, _node.Config, _node.Time, before.Term, $"agent of {_node.Self.Name}");
+                pause.Begin();
+                _ = pause.EndAsync(new PoolerTarget(new PrimaryAddress(_node.Self.Host, _node.Self.Port)), cancellationToken);
+            }
+
             _node.History.Add(_node.History.Describe("takeover", $"{_node.Self.Name} had won the leadership, and its agent ended before it was promoted", began) with
             {
                 OldPrimary = decided.From,

@@ -106,7 +106,7 @@ public sealed class PauseKeeper : IAsyncDisposable
         {
             if (_hold is { } hold)
             {
-                if (id is not null && hold.Lease.Id != id)
+                if (id is not null && hold.Lease.Id != id && !TakeoverPause.EndsAlso(id, hold.Lease.Id))
                 {
                     throw HeldByAnother(hold);
                 }

@@ -9,6 +9,8 @@ namespace PgCluster.Engine.Pooling;
 /// </summary>
 internal sealed class TakeoverPause
 {
+    private const string Prefix = "takeover-";
+
     private readonly KeeperContacts _contacts;
     private readonly ClusterConfig _config;
     private readonly TimeProvider _time;
@@ -27,7 +29,14 @@ internal sealed class TakeoverPause
     }
 
     /// <summary>The id of the pauses for the end of a term.</summary>
-    public static string LeaseOf(string term) => "takeover-" + term;
+    public static string LeaseOf(string term) => Prefix + term;
+
+    /// <summary>
+    /// Whether the end of one pause is also the end of another: of that for an earlier term, which sorts before. A leader may come back and go again before anybody has ended the pause
+    /// for its first loss, and whoever takes over knows only the last term.
+    /// </summary>
+    public static bool EndsAlso(string ended, string held) =>
+        ended.StartsWith(Prefix, StringComparison.Ordinal) && held.StartsWith(Prefix, StringComparison.Ordinal) && string.CompareOrdinal(held, ended) < 0;
 
     /// <summary>Begins to pause: the requests are on their way when this returns, where it is known whom to ask. Whatever follows goes on beside the caller.</summary>
     public void Begin() => _pauses = PauseAllAsync();

@@ -61,6 +61,20 @@ public sealed class PauseKeeperTests : IAsyncDisposable
         Assert.Equal("b", (await pausing.WaitAsync(Budget, Token)).Id);
     }
 
+    [Theory]
+    [InlineData("takeover-01", "takeover-02", PoolerState.Active)]
+    [InlineData("takeover-02", "takeover-01", PoolerState.Paused)]
+    [InlineData("by-hand", "takeover-02", PoolerState.Paused)]
+    [InlineData("takeover-01", "upgrade", PoolerState.Paused)]
+    public async Task A_takeover_ends_the_pause_for_an_earlier_term_and_no_other(string held, string ended, PoolerState then)
+    {
+        await _keeper.PauseAsync(held, "me", Seconds(5), Seconds(30), Token);
+
+        var refusal = await Record.ExceptionAsync(() => _keeper.FinishAsync(ended, Token));
+
+        Assert.Equal((then, then == PoolerState.Paused), (_keeper.Status.State, refusal is PgClusterException { Reason: Reason.LockHeld }));
+    }
+
     [Fact]
     public async Task A_pause_that_is_given_away_is_another_keepers_to_end()
     {
