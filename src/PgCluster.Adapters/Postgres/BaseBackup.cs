@@ -82,6 +82,7 @@ internal sealed class BaseBackup(string dataDirectory, UpstreamLink link, Rejoin
         if (_data.Stays && !OperatingSystem.IsWindows())
         {
             // A new file system is open to everybody, and PostgreSQL does not start so.
+            using var rights = FileRights.Of(owner);
             File.SetUnixFileMode(_data.Location, File.GetUnixFileMode(_data.Copy));
         }
 
@@ -101,13 +102,13 @@ internal sealed class BaseBackup(string dataDirectory, UpstreamLink link, Rejoin
 
     private void Relink(string directory, Func<CopyPlace, string?> targetOf)
     {
+        using var rights = FileRights.Of(owner);
         foreach (var (path, target) in _places.Skip(1).Select(place => (Path: Path.Combine(directory, place.Link), Target: targetOf(place))).Where(one => Directory.Exists(Path.GetDirectoryName(one.Path))))
         {
             File.Delete(path);
             if (target is not null)
             {
                 Directory.CreateSymbolicLink(path, target);
-                owner?.Own(path);
             }
 
             DurableFile.SyncParent(path);

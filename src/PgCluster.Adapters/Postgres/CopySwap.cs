@@ -19,7 +19,7 @@ internal sealed class CopySwap(CopyPlace data, OsAccount? owner)
         {
             foreach (var rename in renames)
             {
-                rename.Run();
+                Move(rename.From, rename.To);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -41,21 +41,24 @@ internal sealed class CopySwap(CopyPlace data, OsAccount? owner)
         var renames = IsCutShort ? DurableFile.ReadOrEmpty(Journal, owner).Split('\0').Chunk(2).Select(pair => new Rename(pair[0], pair[1])) : [new Rename(data.Location, data.Old)];
         foreach (var done in renames.Reverse().Where(rename => Path.Exists(rename.To) && !Path.Exists(rename.From)))
         {
-            new Rename(done.To, done.From).Run();
+            Move(done.To, done.From);
         }
 
         DurableFile.Delete(Journal);
     }
+
+    private void Move(string from, string to)
+    {
+        // The server's user can write the journal. Root's own rights are for the data directory alone, which may lie in a directory of root's.
+        using var rights = IsDataDirectory(from) && IsDataDirectory(to) ? FileRights.At(data.Location, owner) : FileRights.Of(owner);
+        Directory.Move(from, to);
+        DurableFile.SyncParent(to);
+        DurableFile.SyncParent(from);
+    }
+
+    private bool IsDataDirectory(string path) => !data.Stays
+        && (path == data.Location || path == data.Copy || path == data.Old || (path.StartsWith(data.Named(""), StringComparison.Ordinal) && path.IndexOf('/', data.Location.Length) < 0));
 }
 
-/// <summary>A file, link or directory gets another name on its file system.</summary>
-internal sealed record Rename(string From, string To)
-{
-    /// <summary>On disk when this returns.</summary>
-    internal void Run()
-    {
-        Directory.Move(From, To);
-        DurableFile.SyncParent(To);
-        DurableFile.SyncParent(From);
-    }
-}
+/// <summary>A file, link or directory is to get another name on its file system.</summary>
+internal sealed record Rename(string From, string To);

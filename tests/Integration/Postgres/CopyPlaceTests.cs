@@ -79,7 +79,7 @@ public sealed class CopyPlaceTests : IAsyncDisposable
         List<Rename> renames = [.. data.Out(MakeDirectory(data.Old))];
         MakeDirectory(data.Work);
         new CopySwap(data, PostgresLab.Account).Announce(renames);
-        renames[..^2].ForEach(rename => rename.Run());
+        renames[..^2].ForEach(rename => Directory.Move(rename.From, rename.To));
         Assert.Equal(DataDirectoryState.Empty, (await _lab["pg02"].ProbeAsync(Token)).Data);
 
         await CloneAsync();
@@ -112,7 +112,7 @@ public sealed class CopyPlaceTests : IAsyncDisposable
             all = renames.Count;
             var swap = new CopySwap(data, null);
             swap.Announce(renames);
-            renames[..done].ForEach(rename => rename.Run());
+            renames[..done].ForEach(rename => Directory.Move(rename.From, rename.To));
             Assert.Equal(done > 0 && done < all, swap.IsCutShort);
 
             swap.TakeBack();
