@@ -33,7 +33,7 @@ public static class CertificateRoles
     // They look at what readers may not see, and leave all as it is.
     private static readonly FrozenSet<string> _looks = FrozenSet.Create(
         StringComparer.Ordinal, NodeAgent + "GetOpenTransactions", NodeAgent + "GetUnloggedTables", NodeAgent + "GetSessions", NodeAgent + "InspectRejoin", NodeAgent + "Survey", NodeAgent + "WaitForReplay",
-        "pgcluster.v1.PacemakerAgent/SimulateMove");
+        PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove");
 
     /// <summary>Whether certificates have different roles: without <c>tls.operators</c> each commands the cluster.</summary>
     public static bool AreApart(ClusterConfig config)

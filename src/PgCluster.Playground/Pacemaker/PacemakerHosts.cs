@@ -141,6 +141,8 @@ internal sealed partial class PacemakerHosts
 
     private async Task AddHostsAsync(CancellationToken cancellationToken)
     {
+        // Each host mounts its own there. Newer packages leave it to systemd, which makes it when their service starts.
+        Directory.CreateDirectory(PacemakerPaths.CorosyncState);
         var hosts = new List<NamespaceHost>();
         for (var i = 1; i <= _options.Nodes; i++)
         {
