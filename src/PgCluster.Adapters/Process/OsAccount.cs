@@ -8,6 +8,9 @@ namespace PgCluster.Adapters.Process;
 /// <param name="GroupId">Primary group id.</param>
 public sealed record OsAccount(string Name, uint UserId, uint GroupId)
 {
+    /// <summary>Home directory; null when /etc/passwd does not have it.</summary>
+    public string? Home { get; init; }
+
     /// <summary>True when this process may act as anybody.</summary>
     public static bool IsRoot => OperatingSystem.IsLinux() && Posix.EffectiveUserId() == 0;
 
@@ -66,7 +69,7 @@ public sealed record OsAccount(string Name, uint UserId, uint GroupId)
                 && uint.TryParse(fields[2], NumberStyles.None, CultureInfo.InvariantCulture, out var userId)
                 && uint.TryParse(fields[3], NumberStyles.None, CultureInfo.InvariantCulture, out var groupId))
             {
-                yield return new OsAccount(fields[0], userId, groupId);
+                yield return new OsAccount(fields[0], userId, groupId) { Home = fields.ElementAtOrDefault(5) };
             }
         }
     }

@@ -41,6 +41,12 @@ public sealed record ProgramCommand(string FileName, IReadOnlyList<string> Argum
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
+        if (Account?.Home is { } home)
+        {
+            // libpq looks for certificates there, and makes no TLS connection when it may not: root's is closed to others.
+            start.Environment["HOME"] = home;
+        }
+
         foreach (var (name, value) in Environment)
         {
             if (value is null)
