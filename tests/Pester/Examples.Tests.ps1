@@ -19,6 +19,7 @@ BeforeAll {
 
     # Roles are adjusted where the list of synchronous standbys is the leader's.
     $demo = New-PgPlayground demo -Setting @{ 'synchronous.mode' = 'availability' }
+    $env:PGPASSFILE = $demo.PasswordFile
 
     # A cluster with a past, as the examples of the history expect it.
     $first = Connect-PgCluster $demo.ConfigFile
@@ -29,7 +30,7 @@ BeforeAll {
     # The application's database as the source, and for each example an empty target beside it.
     function New-DatabasePair {
         $primary = (Get-PgClusterNode | Where-Object Role -EQ 'Primary')
-        $server = ($demo.Servers | Where-Object Name -EQ $primary.Name).Uri -replace '/[^/]*$'
+        $server = "postgresql://postgres@$($primary.Host):$($primary.Port)"
         $script:targets++
         $null = psql -Xq -v ON_ERROR_STOP=1 "$server/postgres" -c "create database app_new$targets owner app"
         $null = psql -Xq -v ON_ERROR_STOP=1 "$server/app" -c 'set client_min_messages = error; create table if not exists orders (id int primary key); insert into orders values (1) on conflict do nothing'
@@ -49,6 +50,7 @@ BeforeAll {
 }
 
 AfterAll {
+    $env:PGPASSFILE = $null
     if ($demo) { Remove-PgPlayground demo -Confirm:$false -ErrorAction Ignore }
 }
 

@@ -5,7 +5,8 @@ BeforeAll {
     Import-Module (Get-PackedModule)
     $name = "switch$PID"
     $playground = New-PgPlayground $name -Nodes 1
-    $server = $playground.Servers[0].Uri -replace '/[^/]*$'
+    $server = $playground.Servers[0].Uri -replace '/[^/]*$' -replace ':\w+@', '@'
+    $env:PGPASSFILE = $playground.PasswordFile
 
     # The same for all that take part; shorter than the default, because no node of an application has to answer.
     $quick = @{ HelloWindow = 0.5 }
@@ -61,6 +62,7 @@ BeforeAll {
 }
 
 AfterAll {
+    $env:PGPASSFILE = $null
     if ($name) { Remove-PgPlayground $name -Confirm:$false -ErrorAction Ignore }
 }
 
