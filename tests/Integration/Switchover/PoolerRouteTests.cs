@@ -273,19 +273,19 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
           ON CONFLICT (ok) DO UPDATE SET current_state = excluded.current_state, run_id = excluded.run_id;
         """);
 
-    private static Task<long> RowsAsync(int port) => ScalarAsync(port, Database, "SELECT count(*) FROM route_writes");
+    private Task<long> RowsAsync(int port) => ScalarAsync(port, Database, "SELECT count(*) FROM route_writes");
 
-    private static async Task<long> ScalarAsync(int port, string database, string sql)
+    private async Task<long> ScalarAsync(int port, string database, string sql)
     {
-        await using var connection = new NpgsqlConnection(PostgresInstance.ConnectionString(port, database));
+        await using var connection = new NpgsqlConnection(PostgresInstance.ConnectionString(port, database) + $";Passfile={lab.Info.PasswordFile}");
         await connection.OpenAsync(Token);
         await using var command = new NpgsqlCommand(sql, connection);
         return Convert.ToInt64(await command.ExecuteScalarAsync(Token), CultureInfo.InvariantCulture);
     }
 
-    private static async Task ExecuteAsync(int port, string sql)
+    private async Task ExecuteAsync(int port, string sql)
     {
-        await using var connection = new NpgsqlConnection(PostgresInstance.ConnectionString(port, Database));
+        await using var connection = new NpgsqlConnection(PostgresInstance.ConnectionString(port, Database) + $";Passfile={lab.Info.PasswordFile}");
         await connection.OpenAsync(Token);
         await using var command = new NpgsqlCommand(sql, connection);
         await command.ExecuteNonQueryAsync(Token);
