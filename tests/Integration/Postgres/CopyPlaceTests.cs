@@ -77,7 +77,6 @@ public sealed class CopyPlaceTests : IAsyncDisposable
         var own = StreamingLab.OwnFiles(Data);
         var data = CopyPlace.OfData(Data);
         List<Rename> renames = [.. data.Out(MakeDirectory(data.Old))];
-        MakeDirectory(data.Work);
         new CopySwap(data, PostgresLab.Account).Announce(renames);
         renames[..^2].ForEach(rename => Directory.Move(rename.From, rename.To));
         Assert.Equal(DataDirectoryState.Empty, (await _lab["pg02"].ProbeAsync(Token)).Data);
@@ -108,7 +107,7 @@ public sealed class CopyPlaceTests : IAsyncDisposable
             }
 
             File.CreateSymbolicLink(Path.Combine(data.Location, "server.crt"), "nowhere");
-            List<Rename> renames = [.. data.Out(stays ? MakeDirectory(data.Old) : data.Old), .. wal.Out(MakeDirectory(wal.Old)), .. wal.In(), .. data.In()];
+            List<Rename> renames = [.. data.Out(stays ? Directory.CreateDirectory(data.Old).FullName : data.Old), .. wal.Out(Directory.CreateDirectory(wal.Old).FullName), .. wal.In(), .. data.In()];
             all = renames.Count;
             var swap = new CopySwap(data, null);
             swap.Announce(renames);
