@@ -13,6 +13,8 @@ internal sealed class ConnectionInfo
 
     internal static ConnectionInfo Empty => new([]);
 
+    internal IEnumerable<string> Keywords => _pairs.Select(pair => pair.Key).Distinct();
+
     internal string? this[string keyword] => _pairs.FindLast(pair => pair.Key == keyword).Value;
 
     /// <summary>Reads it; null when it is broken.</summary>

@@ -4,7 +4,7 @@ using Npgsql;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// A libpq connection URI, read strictly: what cannot be honoured is an error that names it, and no error or text form holds a password.
+/// A libpq connection URI or string of keywords, read strictly: what cannot be honoured is an error that names it, and no error or text form holds a password.
 /// </summary>
 public sealed class LibpqUri
 {
@@ -14,6 +14,13 @@ public sealed class LibpqUri
     [
         ("disable", SslMode.Disable), ("allow", SslMode.Allow), ("prefer", SslMode.Prefer), ("require", SslMode.Require),
         ("verify-ca", SslMode.VerifyCA), ("verify-full", SslMode.VerifyFull),
+    ];
+
+    // They change neither where a connection leads nor how well it is protected.
+    private static readonly string[] WithoutBearing =
+    [
+        "client_encoding", "fallback_application_name", "keepalives", "keepalives_idle", "keepalives_interval", "keepalives_count", "tcp_user_timeout",
+        "sslcompression", "sslsni", "krbsrvname", "gsslib", "gssdelegation", "load_balance_hosts", "min_protocol_version", "max_protocol_version",
     ];
 
     private LibpqUri()
@@ -43,17 +50,38 @@ public sealed class LibpqUri
 
     private string? Password { get; set; }
 
-    private string? RootCertificate { get; set; }
+    /// <summary>sslrootcert: a file, or "system" for the authorities that the machine trusts.</summary>
+    internal string? RootCertificate { get; private set; }
 
     private string? Certificate { get; set; }
 
     private string? Key { get; set; }
 
+    private string? Address { get; set; }
+
+    // What the password file knows it by, when hostaddr says where it is.
+    private string HostName { get; set; } = "";
+
+    private string? PassFile { get; set; }
+
+    /// <summary>channel_binding; null when not given.</summary>
+    internal string? Binding { get; private set; }
+
+    /// <summary>sslnegotiation; null when not given.</summary>
+    internal string? Negotiation { get; private set; }
+
+    /// <summary>options; null when not given.</summary>
+    internal string? Options { get; private set; }
+
     /// <summary>Reads a URI.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>; says what is wrong without repeating values.</exception>
     public static LibpqUri Parse(string text)
     {
-        var scheme = Schemes.FirstOrDefault(s => text.StartsWith(s, StringComparison.Ordinal)) ?? throw Wrong("it does not begin with postgresql://");
+        if (Schemes.FirstOrDefault(s => text.StartsWith(s, StringComparison.Ordinal)) is not { } scheme)
+        {
+            return ParseKeywords(text);
+        }
+
         var rest = text.AsSpan(scheme.Length);
         if (rest.Contains('#'))
         {
@@ -95,12 +123,7 @@ public sealed class LibpqUri
             uri.ReadParameter(parameters[range], seen);
         }
 
-        if ((uri.Certificate is null) != (uri.Key is null))
-        {
-            throw Wrong("sslcert and sslkey go together");
-        }
-
-        return uri;
+        return uri.Complete(seen);
     }
 
     /// <summary>Settings of a connection to it.</summary>
@@ -116,8 +139,20 @@ public sealed class LibpqUri
             SslMode = SslMode,
             GssEncryptionMode = GssEncryptionMode.Disable,
             PersistSecurityInfo = false,
+            Options = Options,
+            Passfile = PassFile,
         };
-        if (RootCertificate is not null)
+        if (Binding is not null)
+        {
+            builder.ChannelBinding = Enum.Parse<ChannelBinding>(Binding, ignoreCase: true);
+        }
+
+        if (Negotiation == "direct")
+        {
+            builder.SslNegotiation = SslNegotiation.Direct;
+        }
+
+        if (RootCertificate is not (null or "system"))
         {
             builder.RootCertificate = RootCertificate;
         }
@@ -131,6 +166,22 @@ public sealed class LibpqUri
         return builder;
     }
 
+    /// <summary>The password as libpq finds it: in the URI, in PGPASSWORD, or in the password file; null when there is none.</summary>
+    internal string? FindPassword()
+    {
+        var user = User ?? Environment.GetEnvironmentVariable("PGUSER") ?? Environment.UserName;
+        return Password ?? NullIfEmpty(Environment.GetEnvironmentVariable("PGPASSWORD") ?? "")
+            ?? PasswordFile.Read(PassFile ?? PasswordFile.Default, HostName, Port, Database ?? user, user);
+    }
+
+    /// <summary>The same database by another URI, when there is one. That is kept without its password, so the same role has this one's.</summary>
+    internal LibpqUri ReachedBy(string? other)
+    {
+        var uri = other is null ? this : Parse(other);
+        uri.Password ??= uri.User == User ? Password : null;
+        return uri;
+    }
+
     /// <summary>The same as a libpq connection string, which a server hands to its own libpq. Holds the password when the URI did.</summary>
     /// <param name="applicationName">application_name to use.</param>
     public string ToConnectionInfo(string applicationName)
@@ -139,7 +190,7 @@ public sealed class LibpqUri
         [
             ("host", Host), ("port", Port.ToString(CultureInfo.InvariantCulture)), ("user", User), ("password", Password), ("dbname", Database),
             ("application_name", applicationName), ("sslmode", SslMode == SslMode.Prefer ? null : SslModes.First(m => m.Mode == SslMode).Name),
-            ("sslrootcert", RootCertificate), ("sslcert", Certificate), ("sslkey", Key),
+            ("sslrootcert", RootCertificate), ("sslcert", Certificate), ("sslkey", Key), ("channel_binding", Binding),
         ];
         return string.Join(' ', settings.Where(s => s.Value is not null).Select(s =>
             $"{s.Keyword}='{s.Value!.Replace("\\", @"\\", StringComparison.Ordinal).Replace("'", @"\'", StringComparison.Ordinal)}'"));
@@ -154,10 +205,11 @@ public sealed class LibpqUri
             ("connect_timeout", ConnectTimeout?.TotalSeconds.ToString("0", CultureInfo.InvariantCulture)),
             ("sslmode", SslMode == SslMode.Prefer ? null : SslModes.First(m => m.Mode == SslMode).Name),
             ("sslrootcert", RootCertificate), ("sslcert", Certificate), ("sslkey", Key),
+            ("channel_binding", Binding), ("sslnegotiation", Negotiation), ("options", Options), ("passfile", PassFile),
         ];
         var query = string.Join('&', parameters.Where(p => p.Value is not null).Select(p => $"{p.Name}={Uri.EscapeDataString(p.Value!)}"));
         var user = User is null ? "" : Uri.EscapeDataString(User) + "@";
-        var host = Host.StartsWith('/') ? "" : Host.Contains(':', StringComparison.Ordinal) ? $"[{Host}]" : Uri.EscapeDataString(Host);
+        var host = Host.StartsWith('/') ? "" : Host.Contains(':', StringComparison.Ordinal) ? $"[{Host.Replace("%", "%25", StringComparison.Ordinal)}]" : Uri.EscapeDataString(Host);
         return string.Create(
             CultureInfo.InvariantCulture,
             $"postgresql://{user}{host}:{Port}/{(Database is null ? "" : Uri.EscapeDataString(Database))}{(query.Length > 0 ? "?" + query : "")}");
@@ -165,6 +217,38 @@ public sealed class LibpqUri
 
     /// <summary>Where it leads, without user or password: host:port/database.</summary>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Host}:{Port}/{Database ?? User}");
+
+    private static LibpqUri ParseKeywords(string text)
+    {
+        // What is no keyword may be a part of a password, and is not repeated.
+        if (ConnectionInfo.TryParse(text) is not { } info || !info.Keywords.Any(k => k is "host" or "hostaddr" or "dbname" or "service")
+            || !info.Keywords.All(k => k.All(c => char.IsAsciiLetterLower(c) || c == '_')) || info["host"]?.Contains(';', StringComparison.Ordinal) == true)
+        {
+            throw Wrong("it does not begin with postgresql://, and is no string of keywords like host=db dbname=shop");
+        }
+
+        var uri = new LibpqUri();
+        foreach (var keyword in info.Keywords)
+        {
+            uri.Set(keyword, info[keyword]!);
+        }
+
+        return uri.Complete([.. info.Keywords]);
+    }
+
+    /// <summary>What parameters mean together.</summary>
+    private LibpqUri Complete(HashSet<string> given)
+    {
+        SslMode = RootCertificate == "system" && !given.Contains("sslmode") ? SslMode.VerifyFull : SslMode;
+        HostName = Host == "localhost" && !given.Contains("host") ? Address ?? Host : Host;
+        Host = Address ?? Host;
+        return (Certificate is null) != (Key is null) ? throw Wrong("sslcert and sslkey go together")
+            : Host.Contains(',', StringComparison.Ordinal) ? throw Wrong("it names several hosts; give the one that clients connect to")
+            : RootCertificate == "system" && SslMode != SslMode.VerifyFull ? throw Wrong("sslrootcert=system needs sslmode=verify-full")
+            : Address is not null && SslMode == SslMode.VerifyFull ? throw Wrong("hostaddr cannot be used with sslmode=verify-full; give host alone")
+            : Negotiation == "direct" && SslMode < SslMode.Require ? throw Wrong("sslnegotiation=direct needs sslmode=require or more")
+            : this;
+    }
 
     private void ReadHostAndPort(ReadOnlySpan<char> authority)
     {
@@ -182,7 +266,7 @@ public sealed class LibpqUri
                 throw Wrong("the address that begins with '[' does not end with ']' or ']:port'");
             }
 
-            Host = authority[1..close].ToString();
+            Host = authority[1..close].ToString().Replace("%25", "%", StringComparison.Ordinal);
             if (close + 1 < authority.Length)
             {
                 port = authority[(close + 2)..];
@@ -216,6 +300,11 @@ public sealed class LibpqUri
             throw Wrong($"it gives {name} twice");
         }
 
+        Set(name, value);
+    }
+
+    private void Set(string name, string value)
+    {
         switch (name)
         {
             case "host":
@@ -236,10 +325,12 @@ public sealed class LibpqUri
             case "application_name":
                 ApplicationName = value;
                 break;
+            case "connect_timeout" when value == "0":
+                break;
             case "connect_timeout":
                 ConnectTimeout = int.TryParse(value, NumberStyles.None, CultureInfo.InvariantCulture, out var seconds) && seconds is >= 1 and <= 600
                     ? TimeSpan.FromSeconds(seconds)
-                    : throw Wrong("connect_timeout is no whole number of seconds from 1 to 600");
+                    : throw Wrong("connect_timeout is no whole number of seconds from 0 to 600");
                 break;
             case "sslmode":
                 SslMode = SslModes.Any(m => m.Name == value)
@@ -255,10 +346,35 @@ public sealed class LibpqUri
             case "sslkey":
                 Key = value;
                 break;
+            case "hostaddr":
+                Address = NullIfEmpty(value);
+                break;
+            case "passfile":
+                PassFile = NullIfEmpty(value);
+                break;
+            case "options":
+                Options = NullIfEmpty(value);
+                break;
+            case "channel_binding":
+                Binding = OneOf("disable", "prefer", "require");
+                break;
+            case "sslnegotiation":
+                Negotiation = OneOf("postgres", "direct");
+                break;
+            case "gssencmode":
+                _ = OneOf("disable", "prefer");
+                break;
+            case "target_session_attrs":
+                _ = OneOf("any", "read-write", "primary");
+                break;
+            case var _ when WithoutBearing.Contains(name):
+                break;
             default:
-                throw Wrong($"it gives the parameter {name}, which is not supported; supported are host, port, user, password, dbname, application_name, "
-                    + "connect_timeout, sslmode, sslrootcert, sslcert and sslkey");
+                throw Wrong($"it gives the parameter {name}, which is not supported; supported are host, hostaddr, port, user, password, passfile, dbname, options, "
+                    + "application_name, connect_timeout, channel_binding, sslmode, sslnegotiation, sslrootcert, sslcert and sslkey");
         }
+
+        string OneOf(params string[] values) => values.Contains(value) ? value : throw Wrong($"{name} is none of {string.Join(", ", values)}");
     }
 
     private static int ReadPort(ReadOnlySpan<char> text) =>

@@ -15,11 +15,17 @@ public sealed class LibpqUriTests
     [InlineData("postgresql://[::1]/shop", "::1", 5432, null, "shop")]
     [InlineData("postgresql:///shop?host=%2Frun%2Fpg&port=6000&user=app", "/run/pg", 6000, "app", "shop")]
     [InlineData("postgresql://%2Frun%2Fpg/shop", "/run/pg", 5432, null, "shop")]
+    [InlineData("postgresql://[fe80::1%25lo]:1/shop", "fe80::1%lo", 1, null, "shop")]
+    [InlineData("postgresql://[fe80::1%2525]:1/shop", "fe80::1%25", 1, null, "shop")]
+    [InlineData("host=db port=1 dbname='Shop v2' user=app", "db", 1, "app", "Shop v2")]
+    [InlineData("postgresql://db/shop?hostaddr=127.0.0.2", "127.0.0.2", 5432, null, "shop")]
+    [InlineData("postgresql://db/shop?connect_timeout=0&gssencmode=disable&keepalives=1&target_session_attrs=read-write&client_encoding=UTF8", "db", 5432, null, "shop")]
     public void Parts_are_read(string text, string host, int port, string? user, string? database)
     {
         var uri = LibpqUri.Parse(text);
 
         Assert.Equal((host, port, user, database), (uri.Host, uri.Port, uri.User, uri.Database));
+        Assert.Equal(uri.ToString(), LibpqUri.Parse(uri.ToUri()).ToString());
     }
 
     [Fact]
@@ -49,7 +55,13 @@ public sealed class LibpqUriTests
     [InlineData("postgresql://app:hidden@db/shop?sslmode", "name=value")]
     [InlineData("postgresql://app:hidden@db/shop?sslmode=maybe", "sslmode")]
     [InlineData("postgresql://app:hidden@db/shop?sslmode=prefer&sslmode=allow", "twice")]
-    [InlineData("postgresql://app:hidden@db/shop?target_session_attrs=read-write", "target_session_attrs")]
+    [InlineData("postgresql://app:hidden@db/shop?target_session_attrs=standby", "target_session_attrs")]
+    [InlineData("postgresql://app:hidden@db/shop?gssencmode=require", "gssencmode")]
+    [InlineData("postgresql://app:hidden@db/shop?sslcrl=revoked.pem", "sslcrl")]
+    [InlineData("postgresql://app:hidden@db/shop?sslrootcert=system&sslmode=require", "verify-full")]
+    [InlineData("postgresql://app:hidden@db/shop?sslnegotiation=direct", "sslmode=require")]
+    [InlineData("host=a,b password=hidden", "several hosts")]
+    [InlineData("host=db;password=hidden", "postgresql://")]
     [InlineData("postgresql://app:hidden@db/shop?connect_timeout=soon", "connect_timeout")]
     [InlineData("postgresql://app:hidden@db/shop?sslcert=c.pem", "sslkey")]
     public void What_cannot_be_honoured_is_an_error_that_names_it_and_no_secret(string text, string named)
@@ -65,4 +77,22 @@ public sealed class LibpqUriTests
     [InlineData("postgresql://app:hidden@db:6432/shop", "db:6432/shop")]
     [InlineData("postgresql://app@db:6432?password=hidden", "db:6432/app")]
     public void Text_form_is_where_it_leads(string text, string expected) => Assert.Equal(expected, LibpqUri.Parse(text).ToString());
+
+    [Fact]
+    public void What_protects_a_connection_reaches_the_driver_and_is_written_down()
+    {
+        var written = LibpqUri.Parse("postgresql://db/shop?sslrootcert=system&channel_binding=require&sslnegotiation=direct&options=-c%20a.b%3D1").ToUri();
+
+        var settings = LibpqUri.Parse(written).ToConnectionString();
+
+        Assert.Equal(
+            (SslMode.VerifyFull, null, ChannelBinding.Require, SslNegotiation.Direct, "-c a.b=1"),
+            (settings.SslMode, settings.RootCertificate, settings.ChannelBinding, settings.SslNegotiation, settings.Options));
+    }
+
+    [Theory]
+    [InlineData("postgresql://app@inner/shop", "hidden")]
+    [InlineData("postgresql://other@inner/shop", null)]
+    public void Another_address_has_the_password_of_the_same_role(string other, string? password) =>
+        Assert.Equal(password, LibpqUri.Parse("postgresql://app:hidden@db/shop").ReachedBy(other).ToConnectionString().Password);
 }

@@ -14,10 +14,37 @@ public sealed class PasswordFileTests
     [InlineData("*:*:replication:me:x", null)]
     [InlineData("#*:*:*:me:x", null)]
     [InlineData("*:*:me:x", null)]
-    [InlineData("*:*:*:me:a:b", "a:b")]
+    [InlineData("*:*:*:me:a:b", "a")]
+    [InlineData("stray|pg01:5432:app|*:*:*:you:a:b:|*:*:*:me:x", "x")]
     [InlineData(@"*:*:*:me:a\:b\\c", @"a:b\c")]
     [InlineData(@"*:*:*:m\e:x", "x")]
     [InlineData("", null)]
     public void The_first_line_that_fits_has_the_password(string lines, string? password) =>
         Assert.Equal(password, PasswordFile.Find(lines.Split('|'), "pg01", 5432, "app", "me"));
+
+    [Theory]
+    [InlineData("/var/run/postgresql", "x")]
+    [InlineData("/srv/sockets", null)]
+    public void A_socket_in_its_usual_place_is_localhost(string host, string? password)
+    {
+        var file = Path.GetTempFileName();
+        File.WriteAllText(file, "localhost:*:*:me:x\r\n");
+        var found = PasswordFile.Read(file, host, 5432, "app", "me");
+        File.Delete(file);
+
+        Assert.Equal(password, found);
+    }
+
+    [Theory]
+    [InlineData("host=db hostaddr=127.0.0.2", "by name")]
+    [InlineData("hostaddr=127.0.0.2", "by address")]
+    public void A_host_is_looked_up_by_its_name_where_it_has_one(string where, string password)
+    {
+        var file = Path.GetTempFileName();
+        File.WriteAllLines(file, ["127.0.0.2:*:*:*:by address", "db:*:*:*:by name"]);
+        var found = LibpqUri.Parse($"{where} passfile={file}").FindPassword();
+        File.Delete(file);
+
+        Assert.Equal(password, found);
+    }
 }
