@@ -29,7 +29,7 @@ public static class CatalogReader
         """;
 
     private const string Tables = $"""
-        SELECT c.oid, n.nspname, c.relname, c.relreplident, c.relpersistence = 'u', c.relispartition, c.reltuples::bigint,
+        SELECT c.oid, n.nspname, c.relname, c.relreplident::text, c.relpersistence = 'u', c.relispartition, c.reltuples::bigint,
           pg_table_size(c.oid), pg_relation_size(c.oid) / current_setting('block_size')::bigint,
           coalesce((SELECT array_agg(a.attname::text ORDER BY k.place)
             FROM pg_index i, unnest(i.indkey::smallint[]) WITH ORDINALITY AS k (attnum, place), pg_attribute a
@@ -37,7 +37,11 @@ public static class CatalogReader
               AND CASE WHEN c.relreplident = 'i' THEN i.indisreplident ELSE i.indisprimary END), '{"{}"}'),
           coalesce((SELECT pn.nspname || '.' || p.relname || ' ' || pg_get_expr(c.relpartbound, c.oid)
             FROM pg_inherits h JOIN pg_class p ON p.oid = h.inhparent JOIN pg_namespace pn ON pn.oid = p.relnamespace
-            WHERE c.relispartition AND h.inhrelid = c.oid), '')
+            WHERE c.relispartition AND h.inhrelid = c.oid), ''),
+          ARRAY (SELECT s.nspname::text FROM pg_index i, unnest(i.indclass::oid[]) WITH ORDINALITY AS k (class, place), pg_opclass o, pg_namespace s
+            WHERE i.indrelid = c.oid AND o.oid = k.class AND s.oid = (SELECT typnamespace FROM pg_type WHERE oid = o.opcintype)
+              AND CASE WHEN c.relreplident = 'i' THEN i.indisreplident ELSE i.indisprimary END
+            ORDER BY k.place)
         FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
         WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND {Wanted}
         ORDER BY n.nspname, c.relname
@@ -155,7 +159,7 @@ public static class CatalogReader
             {
                 Oid = oid,
                 Name = new TableName(row.GetString(1), row.GetString(2)),
-                ReplicaIdentity = row.GetChar(3),
+                ReplicaIdentity = row.GetString(3)[0],
                 Unlogged = row.GetBoolean(4),
                 IsPartition = row.GetBoolean(5),
                 EstimatedRows = row.GetInt64(6),
@@ -163,6 +167,7 @@ public static class CatalogReader
                 Pages = row.GetInt64(8),
                 Key = row.GetFieldValue<string[]>(9),
                 PartitionBound = row.GetString(10),
+                KeyOperatorSchemas = row.GetFieldValue<string[]>(11),
                 Columns = columns.TryGetValue(oid, out var list) ? list : [],
             });
         }

@@ -93,9 +93,7 @@ internal sealed class ChangeSync : IAsyncDisposable
             var table = _tables[oid];
             await PrepareAsync(table, cancellationToken).ConfigureAwait(false);
             await BringAsync(source, table, truncate, cancellationToken).ConfigureAwait(false);
-            deletes.Add(
-                $"DELETE FROM ONLY {table.Name.Sql} AS t USING {Keys(table)} AS k WHERE "
-                + string.Join(" AND ", table.Key.Select(TableName.Quote).Select(k => $"t.{k} = k.{k}")));
+            deletes.Add($"DELETE FROM ONLY {table.Name.Sql} AS t USING {Keys(table)} AS k WHERE {SameKey(table)}");
             var columns = Columns(table);
             inserts.Add($"INSERT INTO {table.Name.Sql} ({columns}) OVERRIDING SYSTEM VALUE SELECT {columns} FROM {Rows(table)}");
         }
@@ -140,6 +138,9 @@ internal sealed class ChangeSync : IAsyncDisposable
 
     private static string Columns(SwitchoverTable table) => string.Join(", ", table.CopiedColumns.Select(c => TableName.Quote(c.Name)));
 
+    private static string SameKey(SwitchoverTable table) => string.Join(
+        " AND ", table.Key.Select(TableName.Quote).Select((key, i) => $"t.{key} OPERATOR({TableName.Quote(table.KeyOperatorSchemas[i])}.=) k.{key}"));
+
     private static string Keys(SwitchoverTable table) => string.Create(CultureInfo.InvariantCulture, $"pg_temp.pgcluster_keys_{table.Oid}");
 
     private static string Rows(SwitchoverTable table) => string.Create(CultureInfo.InvariantCulture, $"pg_temp.pgcluster_rows_{table.Oid}");
@@ -178,8 +179,8 @@ internal sealed class ChangeSync : IAsyncDisposable
                     source, $"SELECT {values} FROM (SELECT DISTINCT key {log}) AS k", Keys(table), table.Key.All(k => columns[k].Binary), cancellationToken)
                     .ConfigureAwait(false);
                 await PipeAsync(
-                    source, $"SELECT {Columns(table)} FROM ONLY {table.Name.Sql} WHERE ({keys}) IN (SELECT {values} {log})", Rows(table), table.Binary,
-                    cancellationToken).ConfigureAwait(false);
+                    source, $"SELECT {Columns(table)} FROM ONLY {table.Name.Sql} AS t WHERE EXISTS (SELECT FROM (SELECT {values} {log}) AS k ({keys}) WHERE {SameKey(table)})",
+                    Rows(table), table.Binary, cancellationToken).ConfigureAwait(false);
             },
             cancellationToken).ConfigureAwait(false);
     }

@@ -7,10 +7,10 @@ namespace PgCluster.Adapters.Switchover;
 /// <summary>What libpq programs are told by their environment, which only their own user can read, instead of by arguments, which everybody can.</summary>
 internal static class ClientEnvironment
 {
-    /// <summary>Variables that lead to a database. A password, user or database that the URI leaves out is libpq's to find, as it was the driver's.</summary>
-    internal static IReadOnlyDictionary<string, string?> Of(LibpqUri uri)
+    /// <summary>Variables that lead to a database. A user or database that the URI leaves out is libpq's to find, as it was the driver's.</summary>
+    internal static IReadOnlyDictionary<string, string?> Of(LibpqUri uri, string? options = null)
     {
-        var settings = uri.ToConnectionString();
+        var settings = SwitchoverDatabases.SettingsOf(uri);
         var environment = new Dictionary<string, string?>
         {
             ["PGHOST"] = settings.Host,
@@ -29,13 +29,15 @@ internal static class ClientEnvironment
             // Whoever set these for other connections did not mean this one.
             ["PGHOSTADDR"] = null,
             ["PGSERVICE"] = null,
-            ["PGOPTIONS"] = null,
+            ["PGOPTIONS"] = options,
             ["PGTARGETSESSIONATTRS"] = null,
             ["PGDATABASE"] = settings.Database,
         };
         Add("PGUSER", settings.Username);
         Add("PGPASSWORD", settings.Password);
-        Add("PGSSLROOTCERT", settings.RootCertificate);
+        Add("PGCHANNELBINDING", uri.Binding);
+        Add("PGSSLNEGOTIATION", uri.Negotiation);
+        Add("PGSSLROOTCERT", uri.RootCertificate);
         Add("PGSSLCERT", settings.SslCertificate);
         Add("PGSSLKEY", settings.SslKey);
         return environment;

@@ -222,22 +222,21 @@ public static class FactsReader
                 : DatabaseProblem.Unreachable,
             ProblemText = $"{text} ({state})",
         }
-        : facts with { Problem = DatabaseProblem.Unreachable, ProblemText = e.Message };
 
-    /// <summary>A pooler per transaction gives the first connection's idle backend to the second, and then another one to the first.</summary>
+        // Without a cause in the network it is the login that the driver gave up: no password, or not the protection that was asked for.
+        : facts with { Problem = e is NpgsqlException { InnerException: null } ? DatabaseProblem.Denied : DatabaseProblem.Unreachable, ProblemText = e.Message };
+
     private static async Task<DatabaseFacts> PathAsync(NpgsqlDataSource database, DatabaseFacts facts, CancellationToken cancellationToken)
     {
-        const string Pid = "SELECT pg_backend_pid()";
         var first = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var firstGuard = first.ConfigureAwait(false);
         var second = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var secondGuard = second.ConfigureAwait(false);
-        var before = await ScalarAsync<int>(first, Pid, cancellationToken).ConfigureAwait(false);
-        var transaction = await second.BeginTransactionAsync(cancellationToken).ConfigureAwait(false);
-        await using var transactionGuard = transaction.ConfigureAwait(false);
-        var other = await ScalarAsync<int>(second, Pid, cancellationToken).ConfigureAwait(false);
-        var changes = before == other || before != await ScalarAsync<int>(first, Pid, cancellationToken).ConfigureAwait(false);
-        return facts with { BackendChanges = changes, Relayed = first.ProcessID != before };
+        return facts with
+        {
+            BackendChanges = await SessionDefaults.ShareBackendsAsync(first, second, cancellationToken).ConfigureAwait(false),
+            Relayed = await SessionDefaults.IsRelayedAsync(first, cancellationToken).ConfigureAwait(false),
+        };
     }
 
     private static async Task<DatabaseFacts> ReadSideAsync(

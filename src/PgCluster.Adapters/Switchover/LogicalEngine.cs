@@ -1,7 +1,6 @@
 using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Npgsql.Replication;
-using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Switchover;
 
 namespace PgCluster.Adapters.Switchover;
@@ -64,7 +63,9 @@ public sealed class LogicalEngine : IDataEngine
         await using var witnessGuard = witness.ConfigureAwait(false);
 
         // The snapshot it exports lasts as long as this connection does nothing else.
-        _slotOwner = new LogicalReplicationConnection(_databases.SourceUri.ToConnectionString().ConnectionString);
+        var settings = SwitchoverDatabases.SettingsOf(_databases.SourceUri);
+        settings.Options = SessionDefaults.Options(_databases.SourceUri, await Sql.MajorAsync(_databases.Source, cancellationToken).ConfigureAwait(false));
+        _slotOwner = new LogicalReplicationConnection(settings.ConnectionString);
         await _slotOwner.Open(cancellationToken).ConfigureAwait(false);
         var slot = await _slotOwner.CreatePgOutputReplicationSlot(
             _link.Name, slotSnapshotInitMode: LogicalSlotSnapshotInitMode.Export, cancellationToken: cancellationToken).ConfigureAwait(false);
@@ -97,7 +98,7 @@ public sealed class LogicalEngine : IDataEngine
     public async Task<string> CatchUpAsync(CancellationToken cancellationToken)
     {
         // In a rollback it is there already, unless the run before died between its flip and its end.
-        await _link.SubscribeAsync(Reach(_options.SourceUriForTarget, _databases.SourceUri), cancellationToken).ConfigureAwait(false);
+        await _link.SubscribeAsync(_databases.SourceUri.ReachedBy(_options.SourceUriForTarget), cancellationToken).ConfigureAwait(false);
         var began = _time.GetTimestamp();
         var lag = await _link.CatchUpAsync(_options.MaxLag, _time, cancellationToken).ConfigureAwait(false);
 
@@ -139,7 +140,7 @@ public sealed class LogicalEngine : IDataEngine
     /// <inheritdoc/>
     public async Task<string> TurnBackAsync(CancellationToken cancellationToken)
     {
-        await _link.SubscribeAsync(Reach(_options.SourceUriForTarget, _databases.SourceUri), cancellationToken).ConfigureAwait(false);
+        await _link.SubscribeAsync(_databases.SourceUri.ReachedBy(_options.SourceUriForTarget), cancellationToken).ConfigureAwait(false);
         return $"{_link.Name} flows again";
     }
 
@@ -154,7 +155,7 @@ public sealed class LogicalEngine : IDataEngine
         }
 
         await _back.ForgetPreparedAsync(cancellationToken).ConfigureAwait(false);
-        await _back.SubscribeAsync(Reach(_options.TargetUriForSource, _databases.TargetUri), cancellationToken).ConfigureAwait(false);
+        await _back.SubscribeAsync(_databases.TargetUri.ReachedBy(_options.TargetUriForSource), cancellationToken).ConfigureAwait(false);
         return $"{_back.Name} keeps the old database in step with the new one";
     }
 
@@ -166,7 +167,7 @@ public sealed class LogicalEngine : IDataEngine
         if (_links.Flowing)
         {
             // A rollback that did not happen: the old database goes on following the new one.
-            await _link.SubscribeAsync(Reach(_options.SourceUriForTarget, _databases.SourceUri), cancellationToken).ConfigureAwait(false);
+            await _link.SubscribeAsync(_databases.SourceUri.ReachedBy(_options.SourceUriForTarget), cancellationToken).ConfigureAwait(false);
             return $"{_link.Name} flows on";
         }
 
@@ -179,8 +180,6 @@ public sealed class LogicalEngine : IDataEngine
     /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await ReleaseSnapshotAsync().ConfigureAwait(false);
 
-    private static LibpqUri Reach(string? other, LibpqUri own) => other is null ? own : LibpqUri.Parse(other);
-
     /// <summary>
     /// An interrupted run's snapshot is gone, and with it the moment its slot began at. Tables that were done by then stay, and their changes are in the slot;
     /// the others come from PostgreSQL's own table synchronization.
@@ -192,7 +191,7 @@ public sealed class LogicalEngine : IDataEngine
         var done = await TableCopier.ReadCompleteAsync(target, _links.RunId, cancellationToken).ConfigureAwait(false);
         var rest = _catalog.Tables.Where(t => !done.Contains(t.Name)).ToList();
         await _link.PublishOnlyAsync(_catalog.Tables.Where(t => done.Contains(t.Name)), cancellationToken).ConfigureAwait(false);
-        await _link.SubscribeAsync(Reach(_options.SourceUriForTarget, _databases.SourceUri), cancellationToken).ConfigureAwait(false);
+        await _link.SubscribeAsync(_databases.SourceUri.ReachedBy(_options.SourceUriForTarget), cancellationToken).ConfigureAwait(false);
         if (rest.Count > 0)
         {
             await SwitchoverSession.BeginApplyAsync(target, durable: true, cancellationToken).ConfigureAwait(false);

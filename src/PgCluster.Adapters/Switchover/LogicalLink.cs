@@ -88,7 +88,8 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
         var connection = await from.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
         await Sql.ExecuteAsync(
-            connection, "SET synchronous_commit = local; UPDATE pgcluster_switchover.state SET changed_at = clock_timestamp()", cancellationToken).ConfigureAwait(false);
+            connection, "BEGIN; SET LOCAL synchronous_commit = local; UPDATE pgcluster_switchover.state SET changed_at = clock_timestamp(); COMMIT",
+            cancellationToken).ConfigureAwait(false);
         await Sql.ScalarAsync(connection, $"SELECT pg_replication_slot_advance({EarlyLiteral}, pg_current_wal_flush_lsn())::text", cancellationToken).ConfigureAwait(false);
     }
 

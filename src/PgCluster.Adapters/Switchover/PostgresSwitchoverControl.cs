@@ -66,8 +66,10 @@ public sealed class PostgresSwitchoverControl : ISwitchoverControl
         }
         catch (NpgsqlException)
         {
-            // What cannot be asked to let go is closed when it comes back to the pool.
-            _source.Clear();
+            // The locks end with the session.
         }
+
+        // It is closed when it comes back to the pool, and the guard's time limits end with it.
+        _source.Clear();
     }
 }

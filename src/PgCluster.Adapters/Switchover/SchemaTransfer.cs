@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Npgsql;
+using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Switchover;
 
@@ -214,16 +215,21 @@ public sealed class SchemaTransfer : IDisposable
             arguments.Add("--extension=*");
         }
 
-        await RunAsync(tool.Dump, arguments, ClientEnvironment.Of(_databases.SourceUri), cancellationToken).ConfigureAwait(false);
+        var environment = await EnvironmentAsync(_databases.Source, _databases.SourceUri, cancellationToken).ConfigureAwait(false);
+        await RunAsync(tool.Dump, arguments, environment, cancellationToken).ConfigureAwait(false);
         return tool;
     }
 
-    private Task<string> RestoreAsync(SchemaTool tool, IReadOnlyList<string> arguments, CancellationToken cancellationToken) => RunAsync(
+    private static async Task<IReadOnlyDictionary<string, string?>> EnvironmentAsync(NpgsqlDataSource database, LibpqUri uri, CancellationToken cancellationToken) =>
+        ClientEnvironment.Of(
+            uri, await SwitchoverErrors.GuardAsync($"{uri} does not answer", () => SessionDefaults.OptionsAsync(database, uri, cancellationToken)).ConfigureAwait(false));
+
+    private async Task<string> RestoreAsync(SchemaTool tool, IReadOnlyList<string> arguments, CancellationToken cancellationToken) => await RunAsync(
         tool.Restore,
         [.. arguments, "--exit-on-error", "--no-password", "--no-publications", "--no-subscriptions",
             "--dbname=" + ClientEnvironment.Database(_databases.TargetUri), Archive],
-        ClientEnvironment.Of(_databases.TargetUri),
-        cancellationToken);
+        await EnvironmentAsync(_databases.Target, _databases.TargetUri, cancellationToken).ConfigureAwait(false),
+        cancellationToken).ConfigureAwait(false);
 
     private Task<string> RunAsync(
         string program, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string?> environment, CancellationToken cancellationToken) =>

@@ -57,4 +57,8 @@ internal static class Sql
 
         return rows;
     }
+
+    /// <summary>The server's major version.</summary>
+    internal static async Task<int> MajorAsync(NpgsqlDataSource source, CancellationToken cancellationToken) =>
+        int.Parse((await ScalarAsync(source, "SHOW server_version_num", cancellationToken).ConfigureAwait(false))!, CultureInfo.InvariantCulture) / 10000;
 }

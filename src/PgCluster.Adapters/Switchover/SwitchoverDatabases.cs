@@ -39,9 +39,22 @@ public sealed class SwitchoverDatabases : IAsyncDisposable
         await Target.DisposeAsync().ConfigureAwait(false);
     }
 
-    internal static NpgsqlDataSource Build(LibpqUri uri, string applicationName)
+    /// <summary>Settings with the password that libpq would find: the driver's own reader gives up at lines of the file that libpq passes over.</summary>
+    internal static NpgsqlConnectionStringBuilder SettingsOf(LibpqUri uri)
     {
         var settings = uri.ToConnectionString();
+        settings.Password = uri.FindPassword();
+        settings.Passfile = OperatingSystem.IsWindows() ? null : "/dev/null";
+        return settings;
+    }
+
+    /// <summary>Only the system's types are read, and the driver would ask for the others under the application's time limits.</summary>
+    internal static NpgsqlDataSourceBuilder Builder(string connectionString) =>
+        new NpgsqlDataSourceBuilder(connectionString).ConfigureTypeLoading(types => types.EnableTypeLoading(false));
+
+    internal static NpgsqlDataSource Build(LibpqUri uri, string applicationName)
+    {
+        var settings = SettingsOf(uri);
         settings.ApplicationName = applicationName;
         settings.Timeout = Math.Max(1, (int)(uri.ConnectTimeout ?? TimeSpan.FromSeconds(15)).TotalSeconds);
 
@@ -51,6 +64,10 @@ public sealed class SwitchoverDatabases : IAsyncDisposable
         settings.MaxPoolSize = 100;
         settings.ReadBufferSize = 1 << 16;
         settings.Enlist = false;
-        return NpgsqlDataSource.Create(settings);
+
+        // A reset would bring the application's defaults back.
+        settings.NoResetOnClose = true;
+        return Builder(settings.ConnectionString).UsePhysicalConnectionInitializer(
+            _ => throw new NotSupportedException("sessions of a switchover are opened asynchronously"), new SessionDefaults(settings.ConnectionString).ApplyAsync).Build();
     }
 }

@@ -9,13 +9,8 @@ internal static class SwitchoverSession
     /// <summary>Set to on by sessions that bring rows of the other side: tracking does not log them as changes.</summary>
     internal const string ApplyingSetting = "pgcluster_switchover.applying";
 
-    // A server that ends slow or idle transactions on its own would end every copy of a large table.
-    private static readonly string[] _unlimited =
-    [
-        "SET LOCAL statement_timeout = 0",
-        "SET LOCAL lock_timeout = 0",
-        "SET LOCAL idle_in_transaction_session_timeout = 0",
-    ];
+    // Values that name objects (regclass) are written with their schema, whatever path the other side has.
+    private const string FullNames = "SET LOCAL search_path = pg_catalog";
 
     // Keys are kept as text: what is written under one setting must be read under the same.
     private static readonly string[] _exactText =
@@ -49,14 +44,15 @@ internal static class SwitchoverSession
             [
                 $"BEGIN ISOLATION LEVEL REPEATABLE READ {(readOnly ? "READ ONLY" : "READ WRITE")}",
                 .. snapshot is null ? [] : new[] { $"SET TRANSACTION SNAPSHOT '{snapshot}'" },
-                .. Common(connection),
+                FullNames,
+                .. _exactText,
                 .. _byIndex.Take(readOnly ? 0 : _byIndex.Length),
             ],
             cancellationToken);
 
     /// <summary>Pins, in a transaction that was begun elsewhere, what values look like as text.</summary>
     internal static Task PinAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
-        ExecuteAsync(connection, [.. _exactText, .. _byIndex], cancellationToken);
+        ExecuteAsync(connection, [FullNames, .. _exactText, .. _byIndex], cancellationToken);
 
     /// <summary>Begins a transaction that writes rows as they are: no foreign key is checked and no trigger of the application fires.</summary>
     /// <param name="connection">Where.</param>
@@ -74,7 +70,7 @@ internal static class SwitchoverSession
                     "SET LOCAL session_replication_role = replica",
                     $"SET LOCAL {ApplyingSetting} = 'on'",
                     $"SET LOCAL synchronous_commit = {(durable ? "on" : "off")}",
-                    .. Common(connection),
+                    .. _exactText,
                     .. _byIndex.Take(durable ? _byIndex.Length : 0),
                 ],
                 cancellationToken).ConfigureAwait(false);
@@ -172,11 +168,4 @@ internal static class SwitchoverSession
                 ? string.Create(CultureInfo.InvariantCulture, $"{what} failed: {server.SqlState} {server.MessageText}")
                 : $"{what} failed: {cause.Message}",
             cause);
-
-    private static IEnumerable<string> Common(NpgsqlConnection connection) =>
-    [
-        .. _unlimited,
-        .. connection.PostgreSqlVersion.Major >= 17 ? ["SET LOCAL transaction_timeout = 0"] : Array.Empty<string>(),
-        .. _exactText,
-    ];
 }

@@ -92,8 +92,11 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         }
         finally
         {
-            // Closed for good: a pooled one would keep the lock.
-            NpgsqlConnection.ClearPool(session);
+            // At once: a session that is closed lets go a moment later, and the next run may be there before.
+            await Sql.ExecuteAsync(session, "SELECT pg_advisory_unlock_all()", cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+            // Closed for good: a pooled one would keep the guard's time limits.
+            _databases.Source.Clear();
             await session.DisposeAsync().ConfigureAwait(false);
         }
     }

@@ -203,7 +203,10 @@ public sealed class WriteFence : IFencedSource, IAsyncDisposable
             """;
         await Sql.ExecuteAsync(
             connection,
-            $"CREATE OR REPLACE FUNCTION pgcluster_switchover.refuse_write() RETURNS trigger LANGUAGE plpgsql AS {TableName.Literal(body)}",
+
+            // From 16 on a worker applies as the table's owner, who may not see what kind of session it is in.
+            "CREATE OR REPLACE FUNCTION pgcluster_switchover.refuse_write() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp "
+                + $"AS {TableName.Literal(body)}",
             cancellationToken).ConfigureAwait(false);
         foreach (var batch in relations.Chunk(200))
         {

@@ -16,6 +16,9 @@ public sealed record SwitchoverTable
     /// neither.</summary>
     public required IReadOnlyList<string> Key { get; init; }
 
+    /// <summary>For each column of <see cref="Key"/> the schema of the operators that compare it: an extension's type has its own.</summary>
+    public IReadOnlyList<string> KeyOperatorSchemas { get; init; } = [];
+
     /// <summary>pg_class.relreplident: d, n, f or i.</summary>
     public required char ReplicaIdentity { get; init; }
 
