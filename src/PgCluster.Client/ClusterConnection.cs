@@ -393,7 +393,10 @@ public sealed class ClusterConnection : IAsyncDisposable
     /// <param name="back">True to lead clients from the other database back to this cluster's primary.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
     public IClientRoute OpenRoute(Guid runId, string host, int port, string database, string sourceDatabase, string holder, bool back = false) =>
-        new PoolerRoute(_store, _sites.Last.Peers, _sites.Last.Config, _time, new Redirect(runId, RedirectState.Pending, host, port, database, sourceDatabase), holder, back);
+        OpenRoute(new Redirect(runId, RedirectState.Pending, host, port, database, sourceDatabase), holder, back, source: null, sameServer: false);
+
+    internal IClientRoute OpenRoute(Redirect redirect, string holder, bool back, PrimaryAddress? source, bool sameServer) =>
+        new PoolerRoute(_store, _sites.Last.Peers, _sites.Last.Config, _time, redirect, holder, back) { Source = source, SameServer = sameServer };
 
     /// <summary>The suspension that holds and that another one, or its end, would take the place of; null when none does.</summary>
     /// <param name="actor">user@host of who asks.</param>

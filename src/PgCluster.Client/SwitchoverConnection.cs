@@ -6,6 +6,7 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Switchover;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Switchover;
+using PgCluster.Engine.Topology;
 
 namespace PgCluster.Client;
 
@@ -92,16 +93,25 @@ public sealed class SwitchoverConnection : IAsyncDisposable
             }
 
             await SwitchoverObjects.InstallAsync(source, [], cancellationToken).ConfigureAwait(false);
-            if (row is { RunId: not null } && SwitchoverDefinition.FromJson(row.Definition) is { } before)
+            if (row is { RunId: { } earlier } && InterruptedIn(row) is null
+                && (await WayBack.ReadTablesAsync(source, earlier, cancellationToken).ConfigureAwait(false)).Count > 0)
             {
-                definition = definition with { Engine = options.Engine == SwitchoverEngine.Auto ? before.Engine : options.Engine };
-                if (definition.GoesOnWith(before))
+                throw new PgClusterException(
+                    Reason.SwitchoverNotReady,
+                    $"{Source} still keeps its changes for the way back of switchover {earlier}: end that one with Complete-PgSwitchover first. "
+                    + $"If its other database is gone, drop the schema {SwitchoverObjects.Schema} here, and the slot and publication whose names end in {earlier:n}");
+            }
+
+            if (row is not null && InterruptedIn(row) is { } before)
+            {
+                definition = definition with { Engine = options.Engine == SwitchoverEngine.Auto ? before.Engine : options.Engine, TargetId = before.TargetId };
+                if (definition.GoesOnWith(before) && await LeadsToTargetAsync(before, cancellationToken).ConfigureAwait(false))
                 {
                     await SwitchoverObjects.DefineAsync(source, row.RunId, definition.ToJson(), cancellationToken).ConfigureAwait(false);
                     return;
                 }
 
-                definition = definition with { Engine = SwitchoverEngine.Auto };
+                definition = definition with { Engine = SwitchoverEngine.Auto, TargetId = null };
 
                 // What an interrupted run of other options left behind would be taken for this one's.
                 await AbandonAsync(row, cancellationToken).ConfigureAwait(false);
@@ -175,7 +185,7 @@ public sealed class SwitchoverConnection : IAsyncDisposable
 
         var run = await PrepareAsync(definition, cancellationToken).ConfigureAwait(false);
         await using var runGuard = run.ConfigureAwait(false);
-        var route = cluster is null ? null : OpenRoute(cluster, definition, run.RunId, actor);
+        var route = cluster is null ? null : await OpenRouteAsync(cluster, definition, run.RunId, actor, cancellationToken).ConfigureAwait(false);
         await using var routeGuard = (route ?? (IAsyncDisposable)Nothing.Instance).ConfigureAwait(false);
         var steps = new SwitchoverRun(plan, run.Site, run.Engine, run.Leader, route, progress);
         var result = await new OperationRunner(_time, _limits.GuardLockTimeout, observer).RunAsync(steps.Steps(), cancellationToken).ConfigureAwait(false);
@@ -234,6 +244,8 @@ public sealed class SwitchoverConnection : IAsyncDisposable
             throw NotPrepared();
         }
 
+        RefuseOtherTarget(source, target);
+
         // A rollback that runs is agreed on in the target, which is in charge.
         var goesBack = source.Pointer == SwitchoverPointer.UseNextDb && target.Pointer == SwitchoverPointer.InProgress;
         var log = goesBack ? new PostgresMessageLog(_databases.Target, _limits) : _log;
@@ -250,7 +262,7 @@ public sealed class SwitchoverConnection : IAsyncDisposable
             TargetPointer = target.Pointer,
             InCharge = (source.Pointer == SwitchoverPointer.UseNextDb ? _databases.TargetUri : _databases.SourceUri).ToString(),
             RunId = source.RunId,
-            Engine = definition.Engine,
+            Engine = definition.Engine == SwitchoverEngine.Auto ? definition.Options.Engine : definition.Engine,
             WayBack = wayBack is not null && source.Pointer == SwitchoverPointer.UseNextDb,
             Lag = wayBack,
             Leader = view.IsRunning ? view.Leader : null,
@@ -308,6 +320,7 @@ public sealed class SwitchoverConnection : IAsyncDisposable
     public async Task<SwitchoverStatus> CompleteAsync(CancellationToken cancellationToken)
     {
         var (source, target) = await RequireAsync(cancellationToken).ConfigureAwait(false);
+        RefuseOtherTarget(source, target);
         var (old, now) = source.Pointer == SwitchoverPointer.UseNextDb ? (source, _databases) : (target, Swapped());
         await using var swapped = (ReferenceEquals(now, _databases) ? Nothing.Instance : (IAsyncDisposable)now).ConfigureAwait(false);
         if (old.Pointer != SwitchoverPointer.UseNextDb || old.RunId is not { } runId || SwitchoverDefinition.FromJson(old.Definition) is not { } definition)
@@ -416,13 +429,38 @@ public sealed class SwitchoverConnection : IAsyncDisposable
         return SwitchoverDefinition.FromJson(source.Definition) ?? throw NotPrepared();
     }
 
+    /// <summary>The run that began in the source and has not moved it; null when there is none, or the row is of the run that led there.</summary>
+    private SwitchoverDefinition? InterruptedIn(SwitchoverStateRow? source)
+    {
+        if (source is not { RunId: not null, Pointer: not SwitchoverPointer.UseNextDb }
+            || SwitchoverDefinition.FromJson(source.Definition) is not { Rollback: false, Arrived: false } run)
+        {
+            return null;
+        }
+
+        // Earlier versions wrote the same on both sides: then only the addresses tell.
+        var (from, to, here) = (LibpqUri.Parse(run.Options.SourceUri), LibpqUri.Parse(run.Options.TargetUri), _databases.SourceUri);
+        return run.TargetId is null && to.Database == here.Database && (from.Database != here.Database || to.ToString() == Source) ? null : run;
+    }
+
+    private async Task<bool> LeadsToTargetAsync(SwitchoverDefinition run, CancellationToken cancellationToken) =>
+        (await LookAsync(_databases.Target, "target", isNext: true, cancellationToken).ConfigureAwait(false)).Row is { } target && (run.TargetId ?? target.DbId) == target.DbId;
+
+    private void RefuseOtherTarget(SwitchoverStateRow source, SwitchoverStateRow target)
+    {
+        if (source.Pointer == SwitchoverPointer.UseNextDb && SwitchoverDefinition.FromJson(source.Definition) is { Arrived: false, TargetId: { } id } run && id != target.DbId)
+        {
+            throw new PgClusterException(Reason.SwitchoverNotReady, $"{Source} was not switched over to {Target}: give {run.Options.TargetUri} as the target");
+        }
+    }
+
     /// <summary>The definition of the run that was interrupted; null when there was none.</summary>
     private async Task<SwitchoverDefinition?> ReadInterruptedAsync(CancellationToken cancellationToken)
     {
         try
         {
             var (source, _, _) = await LookAsync(_databases.Source, "source", isNext: false, cancellationToken).ConfigureAwait(false);
-            return source is { RunId: not null, Pointer: not SwitchoverPointer.UseNextDb } ? SwitchoverDefinition.FromJson(source.Definition) : null;
+            return InterruptedIn(source) is { } run && await LeadsToTargetAsync(run, cancellationToken).ConfigureAwait(false) ? run : null;
         }
         catch (PgClusterException)
         {
@@ -453,7 +491,13 @@ public sealed class SwitchoverConnection : IAsyncDisposable
                 ? new("WayBack", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{to} is {behind} behind {from} ({definition.Engine})"))
                 : new("WayBack", CheckStatus.Failed, $"nothing flows from {from} to {to}", "the way back ends with Complete-PgSwitchover; move the application by a switchover of its own", Reason.SwitchoverNotReady),
         ];
-        var options = definition.Options with { SourceUri = back ? _targetUri : _sourceUri, TargetUri = back ? _sourceUri : _targetUri };
+        var options = definition.Options with
+        {
+            SourceUri = back ? _targetUri : _sourceUri,
+            TargetUri = back ? _sourceUri : _targetUri,
+            SourceUriForTarget = definition.Options.TargetUriForSource,
+            TargetUriForSource = definition.Options.SourceUriForTarget,
+        };
         return Remember(
             SwitchoverPlanner.Plan(id, from.ToString(), to.ToString(), options, definition.Engine, rollback: true, _limits, checks),
             new SwitchoverDefinition(options, definition.Engine, Rollback: true));
@@ -479,7 +523,8 @@ public sealed class SwitchoverConnection : IAsyncDisposable
         {
             links = RunLinks.Of(from.RunId ?? throw NotPrepared(), home: swapped, flowing: true);
         }
-        else if (from.RunId is { } interrupted && definition.GoesOnWith(SwitchoverDefinition.FromJson(from.Definition)))
+        else if (from.RunId is { } interrupted && InterruptedIn(from) is { } before && definition.GoesOnWith(before)
+            && await LeadsToTargetAsync(before, cancellationToken).ConfigureAwait(false))
         {
             links = RunLinks.Of(interrupted);
         }
@@ -489,7 +534,7 @@ public sealed class SwitchoverConnection : IAsyncDisposable
             links = RunLinks.Of(Guid.NewGuid());
         }
 
-        var site = new SwitchoverSite(databases, catalog, definition with { Options = Redact(options) }, _limits, links.RunId, _time);
+        var site = new SwitchoverSite(databases, catalog, definition with { Options = Redact(options), TargetId = to.DbId }, _limits, links.RunId, _time);
         return new RunParts(
             links.RunId,
             site,
@@ -501,7 +546,7 @@ public sealed class SwitchoverConnection : IAsyncDisposable
 
     private async Task AbandonAsync(SwitchoverStateRow source, CancellationToken cancellationToken)
     {
-        if (source.RunId is not { } runId || SwitchoverDefinition.FromJson(source.Definition) is not { Rollback: false } definition)
+        if (source.RunId is not { } runId || InterruptedIn(source) is not { } definition)
         {
             return;
         }
@@ -513,6 +558,12 @@ public sealed class SwitchoverConnection : IAsyncDisposable
             var engine = NewEngine(kind, _databases, catalog, options, RunLinks.Of(runId));
             await using var engineGuard = engine.ConfigureAwait(false);
             await engine.AbandonAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        // The rows of another target are not that run's.
+        if (!await LeadsToTargetAsync(definition, cancellationToken).ConfigureAwait(false))
+        {
+            return;
         }
 
         var site = new SwitchoverSite(_databases, catalog, definition, _limits, runId, _time);
@@ -547,14 +598,16 @@ public sealed class SwitchoverConnection : IAsyncDisposable
     }
 
     /// <summary>The redirect names the database that is not the cluster's own, whichever way the run goes.</summary>
-    private IClientRoute OpenRoute(ClusterConnection cluster, SwitchoverDefinition definition, Guid runId, string actor)
+    private async Task<IClientRoute> OpenRouteAsync(
+        ClusterConnection cluster, SwitchoverDefinition definition, Guid runId, string actor, CancellationToken cancellationToken)
     {
         var home = definition.Options.SourceUri != _sourceUri;
         var source = LibpqUri.Parse(definition.Options.SourceUri);
         var target = LibpqUri.Parse(definition.Options.TargetUri);
         var (own, other) = home ? (target, source) : (source, target);
         return cluster.OpenRoute(
-            runId, other.Host, other.Port, other.Database ?? other.User ?? "", own.Database ?? own.User ?? "", actor, back: home);
+            new Redirect(runId, RedirectState.Pending, other.Host, other.Port, other.Database ?? other.User ?? "", own.Database ?? own.User ?? ""),
+            actor, back: home, new PrimaryAddress(own.Host, own.Port), await _databases.AreOnOneServerAsync(cancellationToken).ConfigureAwait(false));
     }
 
     private IDataEngine NewEngine(

@@ -24,7 +24,7 @@ public sealed record SwitchoverStatus
     /// <summary>The last run; null before the first.</summary>
     public Guid? RunId { get; init; }
 
-    /// <summary>Its engine; Auto before the first run.</summary>
+    /// <summary>Its engine; before the first run the one that was asked for.</summary>
     public SwitchoverEngine Engine { get; init; }
 
     /// <summary>True when the other database follows the one in charge, so that Start-PgSwitchover -Rollback can go back.</summary>

@@ -92,7 +92,7 @@ public sealed class PoolerTemplate : IPoolerConfig
         {
             var moved = await With(redirect.Database).ConfigureAwait(false);
             var named = await With(redirect.SourceDatabase).ConfigureAwait(false);
-            if (_database is not null && _database != redirect.SourceDatabase && await With(_database).ConfigureAwait(false) != named)
+            if (redirect.Before is null && _database is not null && _database != redirect.SourceDatabase && await With(_database).ConfigureAwait(false) != named)
             {
                 return $"{{{{.Database}}}} in {_templateFile} is {_database}, not {redirect.SourceDatabase}";
             }
@@ -219,11 +219,20 @@ public sealed class PoolerTemplate : IPoolerConfig
         // The address comes from etcd: whoever can write there must not be able to write PgBouncer's other settings.
         if (value.Length == 0 || value.Any(static character => char.IsControl(character) || char.IsWhiteSpace(character) || "'\"\\;#=,{}".Contains(character, StringComparison.Ordinal)))
         {
+            if (name == ".Database" && value.Length > 0 && !value.Any(char.IsControl) && IsWholeName(template, at))
+            {
+                return $"'{value.Replace("'", "''", StringComparison.Ordinal)}'";
+            }
+
             throw InvalidLine(template, at, $"the value of {{{{{name}}}}} is empty or has a character that means something in PgBouncer's configuration");
         }
 
         return value;
     }
+
+    /// <summary>Whether the variable is all of a dbname, which PgBouncer takes in quotes.</summary>
+    private static bool IsWholeName(string template, int at) => template.AsSpan(0, at).EndsWith(" dbname=", StringComparison.Ordinal)
+        && template.AsSpan(template.IndexOf("}}", at, StringComparison.Ordinal) + 2) is [] or [' ' or '\t' or '\r' or '\n', ..];
 
     private PgClusterException InvalidLine(string template, int at, string what)
     {

@@ -25,6 +25,7 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
     private NpgsqlConnection? _session;
     private WriteFence? _fence;
     private string? _targetMessage;
+    private string? _targetDefinition;
 
     /// <summary>Opens nothing yet.</summary>
     /// <param name="databases">Source and target; in a rollback they have changed places.</param>
@@ -186,11 +187,12 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         if (before?.Pointer == SwitchoverPointer.UseNextDb)
         {
             _targetMessage = RefusalFor(_databases.SourceUri.ToString());
+            _targetDefinition = before.Definition;
             await WriteFence.OpenAsync(target, cancellationToken).ConfigureAwait(false);
             await SwitchoverObjects.MoveAsync(target, SwitchoverPointer.UseNextDb, SwitchoverPointer.Idle, cancellationToken).ConfigureAwait(false);
         }
 
-        await SwitchoverObjects.DefineAsync(target, _runId, _definition.ToJson(), cancellationToken).ConfigureAwait(false);
+        await SwitchoverObjects.DefineAsync(target, _runId, (_definition with { Arrived = true }).ToJson(), cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
         return _targetMessage is null ? "it takes writes" : "it takes writes again";
     }
@@ -208,6 +210,7 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         await Sql.ExecuteAsync(target, "BEGIN", cancellationToken).ConfigureAwait(false);
         await WriteFence.CloseAsync(target, _catalog.Tables, message, cancellationToken).ConfigureAwait(false);
         await SwitchoverObjects.MoveAsync(target, SwitchoverPointer.Idle, SwitchoverPointer.UseNextDb, cancellationToken).ConfigureAwait(false);
+        await SwitchoverObjects.DefineAsync(target, _runId, _targetDefinition, cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
         return "it refuses writes again";
     }

@@ -145,7 +145,7 @@ internal sealed class FailoverFrame : IAsyncDisposable
 
         // The plan pauses and re-points poolers exactly when they lead to this cluster.
         var redirect = Redirect.FromJson((await _store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false))?.Value);
-        if ((redirect is { State: RedirectState.Active }) != _plan.Checks.Any(c => c.Name == FailoverPlanner.ClientsElsewhere))
+        if ((redirect is { LeadsAway: true }) != _plan.Checks.Any(c => c.Name == FailoverPlanner.ClientsElsewhere))
         {
             throw new PgClusterException(Reason.PlanStale, $"the clients were led to {redirect?.ToString() ?? "the primary"} after the plan was made");
         }
@@ -153,7 +153,7 @@ internal sealed class FailoverFrame : IAsyncDisposable
         _poolers = await PoolerGroup.FindAsync(_store, _peers, _config, cancellationToken).ConfigureAwait(false);
 
         // The clients of a forced failover have lost their primary already.
-        if (redirect is not { State: RedirectState.Active } && !_plan.Forced)
+        if (redirect is not { LeadsAway: true } && !_plan.Forced)
         {
             await _poolers.RefuseUnplannedAsync(_plan, FailoverSteps.Pause, Options, _time, cancellationToken).ConfigureAwait(false);
         }

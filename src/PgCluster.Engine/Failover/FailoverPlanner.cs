@@ -286,15 +286,15 @@ public static class FailoverPlanner
         view.Nodes.FirstOrDefault(n => n.Name == node)?.Node.Suspended is { } suspended ? $", {suspended}," : "";
 
     /// <summary>A cluster that its clients have left can still be failed over, and its poolers are then nothing to it.</summary>
-    internal static IEnumerable<PoolerObservation> PoolersInUse(ClusterView view) => view.Redirect is { State: RedirectState.Active } ? [] : view.Poolers;
+    internal static IEnumerable<PoolerObservation> PoolersInUse(ClusterView view) => view.Redirect is { LeadsAway: true } ? [] : view.Poolers;
 
     internal static IEnumerable<PreflightCheck> Redirected(ClusterView view)
     {
-        if (view.Redirect is { } redirect)
+        if (view.Redirect is { } redirect && (redirect.LeadsAway || redirect.State == RedirectState.Pending))
         {
-            yield return redirect.State == RedirectState.Active
+            yield return redirect.InForce is { InCluster: false } away
                 ? new(ClientsElsewhere, CheckStatus.Warning,
-                    $"switchover {redirect.RunId} has moved the clients of {redirect.SourceDatabase} to {redirect}: "
+                    $"switchover {away.RunId} has moved the clients of {away.SourceDatabase} to {away}: "
                     + "the poolers stay as they are, and this moves a primary that clients do not use",
                     "see whether it is the other database that has to be moved")
                 : new("SwitchoverPending", CheckStatus.Warning,

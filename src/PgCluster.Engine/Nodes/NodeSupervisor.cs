@@ -82,7 +82,7 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
         Commands = new NodeCommands(_node, _leader, _takeover, _failsafe, _rejoin, _roles, _stopping.Token);
 
         // Until then a pause of the redirect's client may still be held.
-        _redirects = new RedirectSettler(server, store, config.Failover.PauseExpiry, time, logger);
+        _redirects = new RedirectSettler(server, store, config.Failover.PauseExpiry, time, logger, config.Nodes);
     }
 
     /// <summary>What this agent does for others.</summary>

@@ -44,7 +44,7 @@ public sealed class PacemakerSupervisor : INodeWatch, IAsyncDisposable
         _oldPrimary = new OldPrimary(_node);
 
         // Until then a pause of the redirect's client may still be held.
-        _redirects = new RedirectSettler(server, store, config.Failover.PauseExpiry, time, logger);
+        _redirects = new RedirectSettler(server, store, config.Failover.PauseExpiry, time, logger, config.Nodes);
         Commands = new PacemakerCommands(_node, _publisher, _debts, _oldPrimary, _gate);
     }
 

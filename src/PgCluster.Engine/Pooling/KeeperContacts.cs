@@ -35,7 +35,7 @@ internal sealed class KeeperContacts
     public async Task<PoolerGroup> ReadAsync(CancellationToken cancellationToken)
     {
         var redirect = Redirect.FromJson((await _store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false))?.Value);
-        return redirect is { State: RedirectState.Active } ? PoolerGroup.None(_peers) : await PoolerGroup.FindAsync(_store, _peers, _config, cancellationToken).ConfigureAwait(false);
+        return redirect is { LeadsAway: true } ? PoolerGroup.None(_peers) : await PoolerGroup.FindAsync(_store, _peers, _config, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Looks and speaks to all of them again and again, until the token ends it. Who does not answer is spoken to again the next time.</summary>

@@ -24,14 +24,15 @@ public sealed record WantedTarget(long Revision, PoolerTarget? Target, Redirect?
                 revision, null, null, string.Create(CultureInfo.InvariantCulture, $"revision {redirect.Revision} has a redirect that cannot be read"));
         }
 
-        if (read is { State: RedirectState.Active })
+        var announced = read is { State: RedirectState.Pending } ? read : null;
+        if (read?.InForce is { InCluster: false } away)
         {
-            return new WantedTarget(revision, read.Target);
+            return new WantedTarget(revision, away.Target, announced);
         }
 
         return PrimaryAddress.TryParse(primary.Value, out var address)
-            ? new WantedTarget(revision, new PoolerTarget(address), read)
-            : new WantedTarget(revision, null, read, string.Create(
+            ? new WantedTarget(revision, read?.InForce is { } moved ? moved.Target with { Address = address } : new PoolerTarget(address), announced)
+            : new WantedTarget(revision, null, announced, string.Create(
                 CultureInfo.InvariantCulture,
                 $"revision {primary.Revision} publishes no primary: {(primary.Value is null ? "absent" : $"'{primary.Value}'")}"));
     }

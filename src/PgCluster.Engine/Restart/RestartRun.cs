@@ -85,7 +85,7 @@ internal sealed class RestartRun : IAsyncDisposable
 
         _poolers = await PoolerGroup.FindAsync(_store, _peers, _config, cancellationToken).ConfigureAwait(false);
         var redirect = Redirect.FromJson((await _store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false))?.Value);
-        if (_plan.Node!.Split(',').Contains(Primary) && redirect is not { State: RedirectState.Active })
+        if (_plan.Node!.Split(',').Contains(Primary) && redirect is not { LeadsAway: true })
         {
             await _poolers.RefuseUnplannedAsync(_plan, RestartSteps.Pause, _config.Failover, _time, cancellationToken).ConfigureAwait(false);
         }

@@ -20,12 +20,12 @@ public sealed class PoolerRoute : IClientRoute
     private readonly IClusterPeers _peers;
     private readonly ClusterConfig _config;
     private readonly TimeProvider _time;
-    private readonly Redirect _redirect;
     private readonly string _holder;
     private readonly bool _back;
     private readonly StoreKeys _keys;
     private readonly string _leaseId;
     private readonly CancellationTokenSource _stopLost;
+    private Redirect _redirect;
     private PoolerGroup? _poolers;
     private IStoreLock? _lock;
     private Redirect? _standing;
@@ -67,6 +67,12 @@ public sealed class PoolerRoute : IClientRoute
     /// <inheritdoc/>
     public CancellationToken StopLost => _stopLost.Token;
 
+    /// <summary>The server that clients leave; null when it is not known. Clients that were led away from the cluster are led on only from there.</summary>
+    public PrimaryAddress? Source { get; init; }
+
+    /// <summary>True when both databases are on one server, by whatever addresses.</summary>
+    public bool SameServer { get; init; }
+
     private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("prepare comes first");
 
     /// <summary>
@@ -90,14 +96,26 @@ public sealed class PoolerRoute : IClientRoute
         _standing = Redirect.FromJson(entry?.Value);
         if (_back)
         {
-            if (_standing is not { State: RedirectState.Active } || _standing.Target != _redirect.Target)
+            // By its run too: after a failover the same database has another address.
+            if (_standing is not ({ State: RedirectState.Active } or { LeadsAway: true })
+                || (_standing.Target != _redirect.Target && (_standing.RunId, _standing.Database) != (_redirect.RunId, _redirect.Database)))
             {
                 throw new PgClusterException(Reason.PreflightFailed, $"the clients of {_config.Name} are not led to {_redirect} but to {Now(entry)}");
             }
         }
-        else if (entry is not null && _standing?.RunId != _redirect.RunId && _standing is not { State: RedirectState.Pending })
+        else
         {
-            throw new PgClusterException(Reason.PreflightFailed, $"the clients of {_config.Name} have left it already: they are led to {Now(entry)}");
+            var before = _standing?.RunId == _redirect.RunId ? _standing.Before : _standing?.InForce;
+            if ((entry is not null && _standing is null) || (before is not null && !IsSource(before)))
+            {
+                throw new PgClusterException(Reason.PreflightFailed, $"the clients of {_config.Name} have left it already: they are led to {Now(entry)}");
+            }
+
+            _redirect = _redirect with
+            {
+                Before = before is null ? null : before with { Before = null },
+                InCluster = _redirect.IsAmong(_config.Nodes) || (SameServer && before is not { InCluster: false }),
+            };
         }
 
         await AtOnce.EachAsync(_poolers.Names, async name =>
@@ -118,7 +136,7 @@ public sealed class PoolerRoute : IClientRoute
                 throw new PgClusterException(Reason.ForeignAgent, "pgsql-cluster-manager's agent keeps it, and its proxy follows the primary only") { Target = name };
             }
         }).ConfigureAwait(false);
-        if (_back || _standing is { State: RedirectState.Active })
+        if (_back || (_standing is { State: RedirectState.Active } && _standing.RunId == _redirect.RunId))
         {
             return $"{_poolers.Names.Count} poolers lead to {_redirect}";
         }
@@ -179,20 +197,16 @@ public sealed class PoolerRoute : IClientRoute
         if (!_back)
         {
             var revision = await RedirectRecord.ActivateAsync(_store, _redirect, cancellationToken).ConfigureAwait(false);
-            await Poolers.ConfirmTargetAsync(Poolers.Names, _redirect.Target, cancellationToken).ConfigureAwait(false);
+            var there = _redirect.Target with { Address = await ServerOfAsync(_redirect, cancellationToken).ConfigureAwait(false) };
+            await Poolers.ConfirmTargetAsync(Poolers.Names, there, cancellationToken).ConfigureAwait(false);
             return string.Create(CultureInfo.InvariantCulture, $"{Poolers.Names.Count} poolers lead to {_redirect} since revision {revision}");
         }
 
-        await RedirectRecord.RemoveAsync(_store, _standing!.RunId, RedirectState.Active, cancellationToken).ConfigureAwait(false);
-        var published = await _store.GetAsync(_keys.Primary, cancellationToken).ConfigureAwait(false);
-        if (!PrimaryAddress.TryParse(published?.Value, out var primary))
-        {
-            throw new PgClusterException(Reason.NoPrimary, $"cluster {_config.Name} publishes no primary that clients could go back to");
-        }
-
-        var target = new PoolerTarget(primary, null, _redirect.Database == _redirect.SourceDatabase ? null : _redirect.Database);
+        await RedirectRecord.RemoveAsync(_store, _standing!.RunId, _standing.State, cancellationToken).ConfigureAwait(false);
+        var server = await ServerOfAsync(_standing.Before, cancellationToken).ConfigureAwait(false);
+        var target = new PoolerTarget(server, _standing.Before?.Database, _redirect.Database == _redirect.SourceDatabase ? null : _redirect.Database);
         await Poolers.ConfirmTargetAsync(Poolers.Names, target, cancellationToken).ConfigureAwait(false);
-        return $"{Poolers.Names.Count} poolers lead to the primary, {target}";
+        return $"{Poolers.Names.Count} poolers lead to {(_standing.Before is null ? "the primary, " : "")}{target}";
     }
 
     /// <summary>Takes back what was announced and not switched, resumes every pooler and gives the lock back; tries all of it whatever fails.</summary>
@@ -237,9 +251,17 @@ public sealed class PoolerRoute : IClientRoute
     private static string Now(StoreEntry? entry) => entry is null ? "the primary" : Redirect.FromJson(entry.Value) switch
     {
         null => "a place that this version cannot read",
-        { State: RedirectState.Pending } pending => $"the primary, with {pending} announced by run {pending.RunId}",
+        { State: RedirectState.Pending } pending => $"{pending.Before?.ToString() ?? "the primary"}, with {pending} announced by run {pending.RunId}",
         var active => $"{active} by run {active.RunId}",
     };
+
+    private bool IsSource(Redirect standing) => standing.Database == _redirect.SourceDatabase && (standing.InCluster || standing.Target.Address == Source);
+
+    /// <summary>The server that poolers lead to under a redirect, or under none.</summary>
+    private async Task<PrimaryAddress> ServerOfAsync(Redirect? redirect, CancellationToken cancellationToken) =>
+        redirect is { InCluster: false } ? redirect.Target.Address
+        : PrimaryAddress.TryParse((await _store.GetAsync(_keys.Primary, cancellationToken).ConfigureAwait(false))?.Value, out var primary) ? primary
+        : throw new PgClusterException(Reason.NoPrimary, $"cluster {_config.Name} publishes no primary that clients could be led to");
 
     private async Task WaitForRehearsalAsync(CancellationToken cancellationToken)
     {

@@ -1,4 +1,6 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Topology;
 
@@ -16,13 +18,29 @@ namespace PgCluster.Engine.Switchover;
 /// <param name="SourceDatabase">The database of this cluster that its clients leave.</param>
 public sealed record Redirect(Guid RunId, RedirectState State, string Host, int Port, string Database, string SourceDatabase)
 {
+    /// <summary>True when the other database is on this cluster: poolers lead to whoever is the primary, not to the host and port.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool InCluster { get; init; }
+
+    /// <summary>Where an earlier switchover had led the clients: in force while this one is pending, and again after its way back.</summary>
+    public Redirect? Before { get; init; }
+
+    /// <summary>What poolers go by now; null for the primary's configured database.</summary>
+    internal Redirect? InForce => State == RedirectState.Active ? this : Before;
+
+    /// <summary>True when poolers lead to a server that is not of this cluster.</summary>
+    internal bool LeadsAway => InForce is { InCluster: false };
+
     /// <summary>Where poolers lead while it is in force.</summary>
     internal PoolerTarget Target => new(new PrimaryAddress(Host, Port), Database, Database == SourceDatabase ? null : SourceDatabase);
 
     /// <summary>False for a record that no pooler could follow.</summary>
     internal bool IsUsable =>
         PrimaryAddress.TryParse(Host is null ? null : new PrimaryAddress(Host, Port).ToHostAndPort(), out _)
-        && !string.IsNullOrEmpty(Database) && !string.IsNullOrEmpty(SourceDatabase);
+        && !string.IsNullOrEmpty(Database) && !string.IsNullOrEmpty(SourceDatabase) && Before is not { IsUsable: false };
+
+    /// <summary>Whether its address is that of one of the nodes.</summary>
+    internal bool IsAmong(IEnumerable<NodeConfig> nodes) => nodes.Any(n => n.Port == Port && string.Equals(n.Host, Host, StringComparison.OrdinalIgnoreCase));
 
     /// <summary>As JSON, as it stands in the store.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.Redirect);

@@ -13,7 +13,8 @@ public static class RedirectDecider
     /// <param name="patience">How long that has to be before a redirect is withdrawn.</param>
     public static RedirectAction Decide(Redirect redirect, SourcePointer? pointer, TimeSpan unattended, TimeSpan patience)
     {
-        if (redirect.State != RedirectState.Pending)
+        // The pointer of a source on another server is not the one that was read here.
+        if (redirect.State != RedirectState.Pending || redirect.LeadsAway)
         {
             return RedirectAction.None;
         }

@@ -19,7 +19,7 @@ internal static class RedirectRecord
                 return entry.ModRevision;
             }
 
-            if (entry is not null && Redirect.FromJson(entry.Value)?.RunId != redirect.RunId)
+            if (entry is not null && entry.Value != redirect.Before?.ToJson() && Redirect.FromJson(entry.Value)?.RunId != redirect.RunId)
             {
                 throw new PgClusterException(
                     Reason.PlanStale, $"another switchover has announced where clients go: {StoreKeys.Redirect} is not run {redirect.RunId}'s");
@@ -29,7 +29,7 @@ internal static class RedirectRecord
         }
     }
 
-    /// <summary>Takes a run's redirect away while it is in that state. False when it was gone, or was not that any more.</summary>
+    /// <summary>Takes a run's redirect away while it is in that state, and puts back the one before it. False when it was gone, or was not that any more.</summary>
     public static async Task<bool> RemoveAsync(IClusterStore store, Guid runId, RedirectState state, CancellationToken cancellationToken)
     {
         while (true)
@@ -40,7 +40,8 @@ internal static class RedirectRecord
                 return false;
             }
 
-            var commit = await store.CommitAsync([Unchanged(entry)], [new StoreOperation.Delete(StoreKeys.Redirect)], cancellationToken).ConfigureAwait(false);
+            StoreOperation change = redirect.Before is { } before ? new StoreOperation.Put(StoreKeys.Redirect, before.ToJson()) : new StoreOperation.Delete(StoreKeys.Redirect);
+            var commit = await store.CommitAsync([Unchanged(entry)], [change], cancellationToken).ConfigureAwait(false);
             if (commit.Succeeded)
             {
                 return true;

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
@@ -9,7 +10,8 @@ namespace PgCluster.Engine.Switchover;
 /// What the agent of the primary does about a redirect that its client left pending: looks at the pointer in the source database, and
 /// <see cref="RedirectDecider"/> says what follows. One turn at a time.
 /// </summary>
-internal sealed partial class RedirectSettler(IPostgresServer server, IClusterStore store, TimeSpan patience, TimeProvider time, ILogger logger)
+internal sealed partial class RedirectSettler(
+    IPostgresServer server, IClusterStore store, TimeSpan patience, TimeProvider time, ILogger logger, IReadOnlyList<NodeConfig>? nodes = null)
 {
     // Since when nobody has held the lock, as far as this process has seen, and for which run: an earlier one's time does not count.
     private (Guid Run, long Since)? _unattended;
@@ -33,7 +35,15 @@ internal sealed partial class RedirectSettler(IPostgresServer server, IClusterSt
     private async Task SettleAsync(bool locked, CancellationToken cancellationToken)
     {
         var entry = await store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false);
-        if (Redirect.FromJson(entry?.Value) is not { State: RedirectState.Pending } redirect)
+        var standing = Redirect.FromJson(entry?.Value);
+        if (!locked && standing is { State: RedirectState.Active, InCluster: false } && standing.IsAmong(nodes ?? []))
+        {
+            // Earlier versions wrote the address alone, with which clients would stay after a failover.
+            await store.CommitAsync(
+                [RedirectRecord.Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, (standing with { InCluster = true }).ToJson())], cancellationToken).ConfigureAwait(false);
+        }
+
+        if (standing is not { State: RedirectState.Pending } redirect)
         {
             _unattended = null;
             return;

@@ -6,6 +6,6 @@ public enum RedirectState
     /// <summary>Announced: poolers rehearse it and go on following the primary.</summary>
     Pending = 0,
 
-    /// <summary>In force: poolers lead to the other database, whoever the primary is.</summary>
+    /// <summary>In force: poolers lead to the other database.</summary>
     Active,
 }

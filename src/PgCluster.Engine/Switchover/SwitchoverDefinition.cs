@@ -8,6 +8,12 @@ namespace PgCluster.Engine.Switchover;
 /// <param name="Rollback">True when the last run was a rollback.</param>
 public sealed record SwitchoverDefinition(SwitchoverOptions Options, SwitchoverEngine Engine, bool Rollback = false)
 {
+    /// <summary>The id of the database that the run leads to; null before the first run, and where an earlier version wrote this.</summary>
+    public Guid? TargetId { get; init; }
+
+    /// <summary>True in the database that the run led to: there it is no run to go on with.</summary>
+    public bool Arrived { get; init; }
+
     /// <summary>Whether what a run of another definition has copied can be gone on with: the same tables, carried the same way.</summary>
     /// <param name="other">The definition of the interrupted run.</param>
     public bool GoesOnWith(SwitchoverDefinition? other) => other is { Rollback: false } && !Rollback && other.Engine == Engine

@@ -105,7 +105,10 @@ public sealed class PoolerTemplateTests : IDisposable
     [InlineData("host={{.Host}} dbname=orders", "postgres", "orders", null)]
     [InlineData("host={{.Host}} dbname=orders", "postgres", "orders2", "has no {{.Database}} that would lead from orders to orders2")]
     [InlineData("host={{.Host}} dbname={{.Database}}", "postgres", "orders2", "is postgres, not orders")]
-    [InlineData("host={{.Host}} dbname={{.Database}}", "orders", "a b", "character that means something")]
+    [InlineData("host={{.Host}} dbname={{.Database}}", "orders", "a b", null)]
+    [InlineData("host={{.Host}} dbname={{.Database}}", "orders", "a\nb", "character that means something")]
+    [InlineData("host={{.Host}} dbname='{{.Database}}'", "orders", "a b", "character that means something")]
+    [InlineData("host={{.Host}} dbname={{.Database}}_1", "orders", "a b", "character that means something")]
     [InlineData("host={{.Hots}}", "orders", "orders", "line 1")]
     public async Task Redirect_that_the_template_cannot_follow_is_objected_to(string entry, string configured, string database, string? expected)
     {

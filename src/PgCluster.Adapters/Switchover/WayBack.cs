@@ -1,0 +1,26 @@
+using Npgsql;
+using PgCluster.Engine.Switchover;
+
+namespace PgCluster.Adapters.Switchover;
+
+/// <summary>What the database in charge keeps for the one that was left.</summary>
+public static class WayBack
+{
+    /// <summary>Oids of the tables whose changes are kept, by either engine; none when the way back has ended.</summary>
+    /// <param name="connection">To the database in charge.</param>
+    /// <param name="runId">The run that led there.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public static async Task<IReadOnlySet<uint>> ReadTablesAsync(NpgsqlConnection connection, Guid runId, CancellationToken cancellationToken)
+    {
+        var links = RunLinks.Of(runId);
+        return (await SwitchoverSession.QueryAsync(
+            connection,
+            $"""
+            SELECT r.prrelid FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid
+            WHERE p.pubname IN ({TableName.Literal(links.Forward)}, {TableName.Literal(links.Back)})
+            UNION SELECT tgrelid FROM pg_trigger WHERE tgname = '{ChangeTracking.RowTrigger}' AND tgenabled = 'A'
+            """,
+            row => row.GetFieldValue<uint>(0),
+            cancellationToken).ConfigureAwait(false)).ToHashSet();
+    }
+}
