@@ -137,4 +137,10 @@ public enum Reason
 
     /// <summary>The caller's certificate may not do this.</summary>
     NotPermitted,
+
+    /// <summary>The schema of a database changed while it was being moved.</summary>
+    SchemaChanged,
+
+    /// <summary>A row that is moved is refused for what it holds.</summary>
+    DataRejected,
 }

@@ -131,7 +131,7 @@ public static class CatalogReader
         await using var transactionGuard = transaction.ConfigureAwait(false);
 
         // Types and expressions are printed with a schema unless the role's search_path shows it: two roles would see two texts.
-        var pin = new NpgsqlCommand("SET LOCAL search_path = pg_catalog", connection, transaction);
+        var pin = new NpgsqlCommand("SET LOCAL search_path = pg_catalog; SET LOCAL jit = off", connection, transaction);
         await using (pin.ConfigureAwait(false))
         {
             await pin.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
@@ -182,6 +182,7 @@ public static class CatalogReader
         {
             SequenceLimits = sequences,
             Parents = parents,
+            Outline = await SchemaOutline.ReadAsync(connection, options, cancellationToken).ConfigureAwait(false),
             ForeignKeys = [.. foreignKeys.Where(f => moved.Contains(f.Table) || moved.Contains(f.Referenced))],
             Uniques = await ListAsync(
                 Uniques, row => new SwitchoverUnique(Name(row), row.GetString(2), row.GetFieldValue<string[]>(3), row.GetString(4))).ConfigureAwait(false),
@@ -206,6 +207,14 @@ public static class CatalogReader
     {
         command.Parameters.AddWithValue("schemas", options.Schemas.ToArray());
         command.Parameters.AddWithValue("excluded", options.ExcludedTables.Select(ToLike).ToArray());
+    }
+
+    /// <summary>A statement with the parameters of <see cref="Wanted"/> written into it.</summary>
+    internal static string WithValues(string sql, SwitchoverOptions options)
+    {
+        return string.Join(Of(options.Schemas), sql.Split("@schemas").Select(part => part.Replace("@excluded", Of(options.ExcludedTables.Select(ToLike)), StringComparison.Ordinal)));
+
+        static string Of(IEnumerable<string> texts) => $"ARRAY[{string.Join(", ", texts.Select(TableName.Literal))}]::text[]";
     }
 
     private static TableName Name(NpgsqlDataReader row, int column = 0) => new(row.GetString(column), row.GetString(column + 1));

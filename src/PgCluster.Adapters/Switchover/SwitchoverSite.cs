@@ -22,6 +22,7 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
     private readonly Guid _runId;
     private readonly TimeProvider _time;
     private readonly SchemaTransfer _schema;
+    private readonly SchemaWatch _watch;
     private NpgsqlConnection? _session;
     private WriteFence? _fence;
     private string? _targetMessage;
@@ -44,6 +45,7 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         _runId = runId;
         _time = time;
         _schema = new SchemaTransfer(databases, definition.Options, null, time);
+        _watch = new SchemaWatch(databases.Source, catalog.Outline, definition.Options, time);
     }
 
     private NpgsqlConnection Session => _session ?? throw new InvalidOperationException("the executor's lock is not held");
@@ -62,6 +64,16 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         await new SwitchoverGuards(_limits).HoldAsync(_session, SwitchoverGuard.Session, cancellationToken).ConfigureAwait(false);
         await SwitchoverObjects.MoveAsync(_session, SwitchoverPointer.Idle, SwitchoverPointer.InProgress, cancellationToken).ConfigureAwait(false);
         await SwitchoverObjects.DefineAsync(_session, _runId, _definition.ToJson(), cancellationToken).ConfigureAwait(false);
+        if (!_definition.Rollback)
+        {
+            if (await SchemaOutline.SinceKeptAsync(_session, _catalog.Outline, cancellationToken).ConfigureAwait(false) is { NeedsReset: true } changes)
+            {
+                throw changes.ToError();
+            }
+
+            await SchemaOutline.KeepAsync(_session, _runId, _catalog.Outline, cancellationToken).ConfigureAwait(false);
+        }
+
         return string.Create(CultureInfo.InvariantCulture, $"lock {_limits.ExecutorLock} held by backend {_session.ProcessID}");
     }
 
@@ -101,6 +113,16 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
             await session.DisposeAsync().ConfigureAwait(false);
         }
     }
+
+    /// <inheritdoc/>
+    public Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken) =>
+        _watch.DuringAsync(token => SwitchoverSession.GuardAsync("A statement", () => run(token)), cancellationToken);
+
+    /// <inheritdoc/>
+    public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => DatabaseSettings.BringAsync(_databases, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task<string> AnalyzeAsync(CancellationToken cancellationToken) => TargetStatistics.GatherAsync(_databases, _catalog, Options, cancellationToken);
 
     /// <inheritdoc/>
     public async Task<string> BringSchemaAsync(CancellationToken cancellationToken)
@@ -188,6 +210,7 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         {
             _targetMessage = RefusalFor(_databases.SourceUri.ToString());
             _targetDefinition = before.Definition;
+            await NewTableRefusal.EndAsync(target, cancellationToken).ConfigureAwait(false);
             await WriteFence.OpenAsync(target, cancellationToken).ConfigureAwait(false);
             await SwitchoverObjects.MoveAsync(target, SwitchoverPointer.UseNextDb, SwitchoverPointer.Idle, cancellationToken).ConfigureAwait(false);
         }
@@ -208,6 +231,7 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         var target = await _databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = target.ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "BEGIN", cancellationToken).ConfigureAwait(false);
+        await NewTableRefusal.BeginAsync(target, Options, message, cancellationToken).ConfigureAwait(false);
         await WriteFence.CloseAsync(target, _catalog.Tables, message, cancellationToken).ConfigureAwait(false);
         await SwitchoverObjects.MoveAsync(target, SwitchoverPointer.Idle, SwitchoverPointer.UseNextDb, cancellationToken).ConfigureAwait(false);
         await SwitchoverObjects.DefineAsync(target, _runId, _targetDefinition, cancellationToken).ConfigureAwait(false);
@@ -221,7 +245,9 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         var fence = Fence;
         try
         {
-            await fence.FlipAsync(_runId, RefusalFor(_databases.TargetUri.ToString()), cancellationToken).ConfigureAwait(false);
+            var message = RefusalFor(_databases.TargetUri.ToString());
+            await fence.UseAsync(source => NewTableRefusal.BeginAsync(source, Options, message, cancellationToken)).ConfigureAwait(false);
+            await fence.FlipAsync(_runId, message, source => _watch.RequireUnchangedAsync(source, cancellationToken), cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is NpgsqlException or OperationCanceledException or InvalidOperationException or TimeoutException)
         {

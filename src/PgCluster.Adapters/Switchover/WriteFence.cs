@@ -72,9 +72,10 @@ public sealed class WriteFence : IFencedSource, IAsyncDisposable
     /// <summary>Makes the refusal permanent and flips the pointer, in one transaction. This is the point of no return.</summary>
     /// <param name="runId">The run; the pointer flips only for it.</param>
     /// <param name="message">What a refused writer is told.</param>
+    /// <param name="last">Runs in the transaction just before its commit; when it throws nothing is flipped.</param>
     /// <param name="cancellationToken">Heard until the commit is sent.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: the pointer is not in progress for this run; nothing was changed.</exception>
-    public async Task FlipAsync(Guid runId, string message, CancellationToken cancellationToken)
+    public async Task FlipAsync(Guid runId, string message, Func<NpgsqlConnection, Task> last, CancellationToken cancellationToken)
     {
         await StandStillAsync().ConfigureAwait(false);
         await RefuseAsync(_connection, _relations, message, cancellationToken).ConfigureAwait(false);
@@ -92,6 +93,7 @@ public sealed class WriteFence : IFencedSource, IAsyncDisposable
             }
         }
 
+        await last(_connection).ConfigureAwait(false);
         await Sql.ExecuteAsync(_connection, "COMMIT", CancellationToken.None).ConfigureAwait(false);
     }
 

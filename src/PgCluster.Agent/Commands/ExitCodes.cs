@@ -26,7 +26,7 @@ internal static class ExitCodes
         Reason.InvalidConfiguration or Reason.InvalidArgument => Usage,
         Reason.LockHeld or Reason.BlockedBySessions or Reason.NoPrimary or Reason.SplitBrain or Reason.NoEligibleCandidate or Reason.TargetNotEligible
             or Reason.PreflightFailed or Reason.PlanStale or Reason.ForceRequired or Reason.DataLossNotAllowed or Reason.OldPrimaryStillRunning
-            or Reason.SwitchoverNotReady or Reason.StaleDatabase or Reason.NoSuitableNode
+            or Reason.SwitchoverNotReady or Reason.StaleDatabase or Reason.SchemaChanged or Reason.NoSuitableNode
             or Reason.NodeNeeded or Reason.NotInitialized or Reason.ForeignServer or Reason.ForeignAgent => Refused,
         Reason.NeedsOperator => NeedsOperator,
         Reason.Cancelled => Cancelled,

@@ -141,6 +141,10 @@ public static class ErrorTable
             "SwitchoverCalledOff", ErrorCategory.OperationStopped, "Get-PgSwitchoverLog says who called it off and why; Start-PgSwitchover goes on with what was copied."),
         Reason.VerificationFailed => new(
             "VerificationFailed", ErrorCategory.InvalidResult, "Nothing was flipped. Find who writes to the target, then Reset-PgSwitchover and begin anew."),
+        Reason.SchemaChanged => new(
+            "SchemaChanged", ErrorCategory.InvalidOperation, "Nothing was flipped. Hold migrations back during a switchover; Test-PgSwitchover -Verbose says how to go on."),
+        Reason.DataRejected => new(
+            "DataRejected", ErrorCategory.InvalidData, "Nothing was flipped. Correct the rows on the source; Start-PgSwitchover goes on with what was copied."),
         Reason.NoSuitableNode => new(
             "NoSuitableNode", ErrorCategory.ResourceUnavailable,
             "The message says for each node why not. Allow more lag, wait and ask again, or read from the primary with -ForcePrimary."),

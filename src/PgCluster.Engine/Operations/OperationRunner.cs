@@ -51,7 +51,7 @@ public sealed class OperationRunner
                 committed ? CancellationToken.None : cancellationToken).ConfigureAwait(false);
 
             // A point of no return that said no has decided nothing: the store refused the decision, so the old state can be kept.
-            if (failure is not null && step.Plan.PointOfNoReturn && failure.Reason is Reason.PlanStale or Reason.LockLost)
+            if (failure is not null && step.Plan.PointOfNoReturn && failure.Reason is Reason.PlanStale or Reason.LockLost or Reason.SchemaChanged)
             {
                 committed = false;
             }

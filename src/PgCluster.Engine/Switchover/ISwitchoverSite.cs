@@ -12,11 +12,20 @@ public interface ISwitchoverSite : IAsyncDisposable
     /// <summary>Marks the source as idle again, unless the pointer was flipped, and gives the lock back.</summary>
     Task<string> UnlockAsync(CancellationToken cancellationToken);
 
+    /// <summary>Runs a long step, and fails with <see cref="Reason.SchemaChanged"/> when the source's schema is no longer the one the run began with.</summary>
+    Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken);
+
     /// <summary>Brings over what has to be there before the rows.</summary>
     Task<string> BringSchemaAsync(CancellationToken cancellationToken);
 
+    /// <summary>Brings over the settings and rights of the database itself.</summary>
+    Task<string> BringSettingsAsync(CancellationToken cancellationToken);
+
     /// <summary>Brings over what is better built after the rows.</summary>
     Task<string> FinishSchemaAsync(CancellationToken cancellationToken);
+
+    /// <summary>Gives the target's planner its statistics, and fills materialized views.</summary>
+    Task<string> AnalyzeAsync(CancellationToken cancellationToken);
 
     /// <summary>Compares both sides as they were at one moment, for which writers wait while <paramref name="drain"/> brings the last changes over.</summary>
     /// <param name="drain">Returns when the target has every committed change.</param>

@@ -22,4 +22,7 @@ public sealed record SwitchoverCatalog(IReadOnlyList<SwitchoverTable> Tables, IR
 
     /// <summary>Enum types.</summary>
     public IReadOnlyList<SwitchoverEnum> Enums { get; init; } = [];
+
+    /// <summary>Everything in the schemas that are moved, at the same moment.</summary>
+    public IReadOnlyList<SchemaObject> Outline { get; init; } = [];
 }

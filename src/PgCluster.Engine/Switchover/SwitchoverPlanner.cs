@@ -38,6 +38,9 @@ public static class SwitchoverPlanner
         };
     }
 
+    /// <summary>Only with the whole schema: a target that gets some schemas may serve others too.</summary>
+    internal static bool BringsSettings(SwitchoverOptions options) => options is { CopySchema: true, Schemas.Count: 0 };
+
     private static List<PlanStep> Steps(
         string from, string to, SwitchoverOptions options, SwitchoverEngine engine, bool rollback, SwitchoverLimits limits)
     {
@@ -52,9 +55,19 @@ public static class SwitchoverPlanner
         Add(SwitchoverSteps.Lock, "take the executor's lock and mark the source as in progress", from, wait, "mark it as idle");
         if (!rollback)
         {
+            if (pooler)
+            {
+                Add(SwitchoverSteps.Rehearse, "ask the poolers whether they could lead to the target", "", wait);
+            }
+
             if (options.CopySchema)
             {
                 Add(SwitchoverSteps.Schema, "bring tables and types over", to, WeekSeconds);
+            }
+
+            if (BringsSettings(options))
+            {
+                Add(SwitchoverSteps.Settings, "bring the settings and rights of the database over", to, wait);
             }
 
             Add(SwitchoverSteps.Track, $"keep every change from here on ({engine})", from, WeekSeconds);
@@ -63,6 +76,8 @@ public static class SwitchoverPlanner
             {
                 Add(SwitchoverSteps.Indexes, "build indexes, constraints and triggers", to, WeekSeconds);
             }
+
+            Add(SwitchoverSteps.Analyze, "gather statistics for the planner and fill materialized views", to, WeekSeconds);
         }
 
         Add(SwitchoverSteps.CatchUp, $"apply what changed until less than {options.MaxLag} is missing", to, WeekSeconds);

@@ -26,12 +26,15 @@ public sealed class SwitchoverRun(
     {
         SwitchoverSteps.Lock => new OperationStep(step, site.LockAsync) { FinallyAsync = site.UnlockAsync },
         SwitchoverSteps.Announce => new OperationStep(step, participants.BeginAsync) { UndoAsync = ct => participants.CancelAsync("the run has failed", ct) },
-        SwitchoverSteps.Schema => Guarded(step, site.BringSchemaAsync),
-        SwitchoverSteps.Track => Guarded(step, engine.TrackAsync),
-        SwitchoverSteps.Copy => Guarded(step, ct => engine.CopyAsync(new CopyProgress(participants, progress), ct)),
-        SwitchoverSteps.Indexes => Guarded(step, site.FinishSchemaAsync),
-        SwitchoverSteps.CatchUp => Guarded(step, engine.CatchUpAsync),
-        SwitchoverSteps.Verify => Guarded(step, ct => site.VerifyAsync(engine.DrainAsync, ct)),
+        SwitchoverSteps.Rehearse => Guarded(step, RehearseAsync),
+        SwitchoverSteps.Schema => Watched(step, site.BringSchemaAsync),
+        SwitchoverSteps.Settings => Watched(step, site.BringSettingsAsync),
+        SwitchoverSteps.Track => Watched(step, engine.TrackAsync),
+        SwitchoverSteps.Copy => Watched(step, ct => engine.CopyAsync(new CopyProgress(participants, progress), ct)),
+        SwitchoverSteps.Indexes => Watched(step, site.FinishSchemaAsync),
+        SwitchoverSteps.Analyze => Watched(step, site.AnalyzeAsync),
+        SwitchoverSteps.CatchUp => Watched(step, engine.CatchUpAsync),
+        SwitchoverSteps.Verify => Watched(step, ct => site.VerifyAsync(engine.DrainAsync, ct)),
         SwitchoverSteps.Pause => Guarded(step, participants.PauseAsync),
         SwitchoverSteps.Route => Guarded(step, route!.PrepareAsync, route!.ReleaseAsync),
         SwitchoverSteps.Stop => Guarded(step, route!.StopAsync),
@@ -69,6 +72,21 @@ public sealed class SwitchoverRun(
     {
         UndoAsync = undo,
     };
+
+    private OperationStep Watched(PlanStep step, Func<CancellationToken, Task<string>> run) => Guarded(step, ct => site.WatchAsync(run, ct));
+
+    /// <summary>The cluster's lock is not kept through the copy: failovers stay possible.</summary>
+    private async Task<string> RehearseAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await route!.PrepareAsync(cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            await route!.ReleaseAsync(CancellationToken.None).ConfigureAwait(false);
+        }
+    }
 
     private string? WhyOff() =>
         participants.CalledOff.IsCancellationRequested ? participants.CalledOffBecause ?? "the nodes called it off"

@@ -9,8 +9,14 @@ public static class SwitchoverSteps
     /// <summary>Take the executor's lock and mark the source as in progress.</summary>
     public const string Lock = "lock";
 
+    /// <summary>Ask the poolers whether they could lead to the target.</summary>
+    public const string Rehearse = "rehearse";
+
     /// <summary>Bring tables and types over.</summary>
     public const string Schema = "schema";
+
+    /// <summary>Bring the settings and rights of the database over.</summary>
+    public const string Settings = "settings";
 
     /// <summary>Begin to keep every change.</summary>
     public const string Track = "track";
@@ -20,6 +26,9 @@ public static class SwitchoverSteps
 
     /// <summary>Build indexes, constraints and triggers.</summary>
     public const string Indexes = "indexes";
+
+    /// <summary>Gather statistics and fill materialized views.</summary>
+    public const string Analyze = "analyze";
 
     /// <summary>Apply what changed since.</summary>
     public const string CatchUp = "catchup";

@@ -32,6 +32,12 @@ internal sealed class FakeRun : ISwitchoverSite, IDataEngine, ISwitchoverPartici
 
     public Task<string> BringSchemaAsync(CancellationToken cancellationToken) => NoteAsync("schema");
 
+    public Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken) => run(cancellationToken);
+
+    public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => NoteAsync("settings");
+
+    public Task<string> AnalyzeAsync(CancellationToken cancellationToken) => NoteAsync("analyze");
+
     public Task<string> FinishSchemaAsync(CancellationToken cancellationToken) => NoteAsync("indexes");
 
     public Task<string> VerifyAsync(Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken) => NoteAsync("verify");

@@ -18,7 +18,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
 
         Assert.Equal(OperationOutcome.Succeeded, result.Outcome);
         Assert.Equal(
-            "begin lock schema track copy indexes catchup verify catchup pause prepare stop fence drain sequences turn open flip switch release finish back unlock",
+            "begin lock prepare release schema settings track copy indexes analyze catchup verify catchup pause prepare stop fence drain sequences turn open flip switch release finish back unlock",
             string.Join(' ', _fake.Calls));
     }
 
