@@ -11,10 +11,11 @@ public static class PostgresBinaries
         ("/usr", "pgsql-", "bin"), // the PostgreSQL project's RPMs
     ];
 
-    /// <summary>Path of a client program, which may be there without a server: of the newest major version, else the one on PATH; null when there is none.</summary>
+    /// <summary>Paths of a client program, which may be there without a server: those of the packages, then those on PATH.</summary>
     /// <param name="program">Its name.</param>
-    public static string? FindClient(string program) =>
-        (FindNewest(null, program) ?? OnPath(program)) is { } directory ? Path.Combine(directory, program) : null;
+    public static IEnumerable<string> FindClients(string program) => Layouts.Where(l => Directory.Exists(l.Parent))
+        .SelectMany(l => Directory.GetDirectories(l.Parent, l.Prefix + "*").Select(directory => Path.Combine(directory, l.Suffix)))
+        .Concat(SearchPath()).Select(directory => Path.Combine(directory, program)).Where(File.Exists);
 
     /// <summary>Directory of postgres and its companions.</summary>
     /// <param name="major">The major version; the newest installed one when null.</param>
@@ -53,7 +54,7 @@ public static class PostgresBinaries
         return best.Major > 0 ? best.Directory : null;
     }
 
-    private static string? OnPath(string program) =>
-        (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
-            .FirstOrDefault(directory => File.Exists(Path.Combine(directory, program)));
+    private static string? OnPath(string program) => SearchPath().FirstOrDefault(directory => File.Exists(Path.Combine(directory, program)));
+
+    private static string[] SearchPath() => (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries);
 }

@@ -158,7 +158,7 @@ public static class FactsReader
                 sides[0] with { UriForOtherProblem = options.SourceUriForTarget is { } forTarget ? Parse(forTarget).Problem : "" },
                 sides[1] with { UriForOtherProblem = options.TargetUriForSource is { } forSource ? Parse(forSource).Problem : "" })
             {
-                DumpMajor = options.CopySchema && await SchemaTool.FindAsync(time, cancellationToken).ConfigureAwait(false) is { } tool ? tool.Major : null,
+                DumpMajor = options.CopySchema ? (await SchemaTool.FindAsync(sides[0].Major, sides[1].Major, time, cancellationToken).ConfigureAwait(false))?.Major : null,
             };
             return source is null || target is null || sides.Any(s => s.Problem != DatabaseProblem.None)
                 ? facts

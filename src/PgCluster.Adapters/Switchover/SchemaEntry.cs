@@ -9,6 +9,12 @@ namespace PgCluster.Adapters.Switchover;
 /// <param name="Text">Kind, schema, name and owner.</param>
 internal sealed record SchemaEntry(string Line, int Catalog, uint Oid, string Text)
 {
+    /// <summary>True for what only the owner of something that was on the target before, or a member of another role, may set. No row depends on it.</summary>
+    internal bool MayFail => Is("DEFAULT ACL") || Is("COMMENT - EXTENSION") || Is("COMMENT - SCHEMA");
+
+    /// <summary>Whether its text begins with these words.</summary>
+    internal bool Is(string kind) => Text.StartsWith(kind + " ", StringComparison.Ordinal);
+
     /// <summary>Reads "3214; 2606 16400 CONSTRAINT public t t_pkey owner"; null for a comment or an empty line.</summary>
     internal static SchemaEntry? TryParse(string line)
     {

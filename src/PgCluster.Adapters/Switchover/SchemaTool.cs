@@ -1,6 +1,7 @@
 using System.Globalization;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Switchover;
 
 namespace PgCluster.Adapters.Switchover;
 
@@ -14,18 +15,21 @@ internal sealed record SchemaTool(string Dump, int Major)
     /// <summary>Path of pg_restore.</summary>
     internal string Restore => Path.Combine(Path.GetDirectoryName(Dump)!, "pg_restore");
 
-    /// <summary>The newest of this machine; null when there is none.</summary>
-    internal static async Task<SchemaTool?> FindAsync(TimeProvider time, CancellationToken cancellationToken)
+    /// <summary>The one of this machine that fits servers of these major versions best; null when there is none.</summary>
+    internal static async Task<SchemaTool?> FindAsync(int source, int target, TimeProvider time, CancellationToken cancellationToken)
     {
-        if (PostgresBinaries.FindClient("pg_dump") is not { } dump)
+        var tools = new List<SchemaTool>();
+        foreach (var dump in PostgresBinaries.FindClients("pg_dump").TakeWhile(_ => !tools.Exists(t => t.Major == Math.Max(source, target))))
         {
-            return null;
+            var said = await ProgramRunner.RunAsync(new ProgramCommand(dump, ["--version"]), Budget, time, cancellationToken).ConfigureAwait(false);
+            if (ReadMajor(said.Output) is { } major)
+            {
+                tools.Add(new SchemaTool(dump, major));
+            }
         }
 
-        var said = await ProgramRunner.RunCheckedAsync(new ProgramCommand(dump, ["--version"]), Reason.MissingProgram, Budget, time, cancellationToken)
-            .ConfigureAwait(false);
-        return new SchemaTool(dump, ReadMajor(said)
-            ?? throw new PgClusterException(Reason.MissingProgram, $"'{dump} --version' names no version: {said.Trim()}"));
+        var best = SchemaToolRule.Choose(tools.Select(t => t.Major), source, target);
+        return tools.Find(t => t.Major == best);
     }
 
     /// <summary>Reads "pg_dump (PostgreSQL) 15.14 (Debian …)"; null when it is something else.</summary>

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text;
 using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
@@ -49,6 +48,15 @@ public sealed class SchemaTransfer : IDisposable
           UNION ALL SELECT 'pg_event_trigger'::regclass, oid FROM pg_event_trigger) AS o, pg_identify_object(o.classid, o.oid, 0) AS i
         """;
 
+    // pg_dump brings the extensions of chosen schemas, but not the schemas that they are in.
+    private const string ExtensionSchemas = """
+        SELECT format('DO %L', format('BEGIN IF to_regnamespace(%L) IS NULL THEN CREATE SCHEMA %I; %s END IF; END', quote_ident(nspname), nspname, (
+          SELECT string_agg(CASE grantee WHEN 0 THEN format('GRANT USAGE ON SCHEMA %I TO PUBLIC;', nspname)
+            ELSE format('IF to_regrole(%L) IS NOT NULL THEN GRANT USAGE ON SCHEMA %I TO %1$s; END IF;', grantee::regrole, nspname) END, ' ')
+          FROM aclexplode(coalesce(nspacl, acldefault('n', nspowner))) WHERE privilege_type = 'USAGE')))
+        FROM pg_namespace WHERE oid IN (SELECT extnamespace FROM pg_extension) AND cardinality(@schemas) > 0 AND nspname <> ALL (@schemas)
+        """;
+
     private static readonly string[] TypesOfSeveralWords =
     [
         "text search configuration", "text search dictionary", "text search template", "text search parser", "materialized view", "foreign-data wrapper",
@@ -93,7 +101,16 @@ public sealed class SchemaTransfer : IDisposable
         var began = _time.GetTimestamp();
         await LookAsync(cancellationToken).ConfigureAwait(false);
         var tool = await DumpAsync(cancellationToken).ConfigureAwait(false);
-        await RestoreAsync(tool, ["--section=pre-data", "--single-transaction"], cancellationToken).ConfigureAwait(false);
+        foreach (var statement in await NamesAsync(_databases.Source, CatalogReader.WithValues(ExtensionSchemas, _options), cancellationToken).ConfigureAwait(false))
+        {
+            await NamesAsync(_databases.Target, statement, cancellationToken).ConfigureAwait(false);
+        }
+
+        // Of a whole database pg_dump does not make public, but gives it its owner.
+        var entries = await EntriesAsync(tool, ["--section=pre-data"], cancellationToken).ConfigureAwait(false);
+        var there = await ThereAsync(
+            [.. entries.Where(e => e.Is("SCHEMA") && (_options.Schemas.Count > 0 || !e.Is("SCHEMA - public")))], Inventory, cancellationToken).ConfigureAwait(false);
+        await RestoreAsync(tool, [.. entries.Except(there).Where(e => !e.MayFail)], ["--single-transaction"], cancellationToken).ConfigureAwait(false);
         return Text($"tables and types brought over with pg_dump {tool.Major} in {_time.GetElapsedTime(began).TotalSeconds:0.0} s");
     }
 
@@ -105,24 +122,29 @@ public sealed class SchemaTransfer : IDisposable
         var tool = _directory is not null && File.Exists(Archive)
             ? await FindToolAsync(cancellationToken).ConfigureAwait(false)
             : await DumpAsync(cancellationToken).ConfigureAwait(false);
-        var (list, made, left) = await ListAsync(tool, cancellationToken).ConfigureAwait(false);
+        var (missing, left) = await MissingAsync(tool, cancellationToken).ConfigureAwait(false);
         try
         {
-            await MakeAsync(list, made, _options.Jobs).ConfigureAwait(false);
+            await RestoreAsync(tool, missing, ["--exit-on-error", Text($"--jobs={_options.Jobs}")], cancellationToken).ConfigureAwait(false);
         }
         catch (PgClusterException) when (_options.Jobs > 1)
         {
             // Workers can deadlock with each other: an index being attached to a partitioned one, and a foreign key. One alone cannot, and meets any other error again.
-            var (rest, missing, _) = await ListAsync(tool, cancellationToken).ConfigureAwait(false);
-            await MakeAsync(rest, missing, jobs: 1).ConfigureAwait(false);
+            var (rest, _) = await MissingAsync(tool, cancellationToken).ConfigureAwait(false);
+            await RestoreAsync(tool, rest, ["--exit-on-error"], cancellationToken).ConfigureAwait(false);
         }
 
-        return Text($"{made} indexes, constraints and triggers made in {_time.GetElapsedTime(began).TotalSeconds:0.0} s")
+        var said = Text($"{missing.Count} indexes, constraints and triggers made in {_time.GetElapsedTime(began).TotalSeconds:0.0} s")
             + (left > 0 ? Text($", {left} were there") : "");
-
-        Task MakeAsync(string file, int count, int jobs) => count == 0
-            ? Task.CompletedTask
-            : RestoreAsync(tool, ["--section=post-data", "--use-list=" + file, Text($"--jobs={jobs}")], cancellationToken);
+        try
+        {
+            await RestoreAsync(tool, (await EntriesAsync(tool, [], cancellationToken).ConfigureAwait(false)).FindAll(e => e.MayFail), [], cancellationToken).ConfigureAwait(false);
+            return said;
+        }
+        catch (PgClusterException e) when (e.Reason == Reason.PreflightFailed)
+        {
+            return $"{said}; comments or default privileges were left out: {e.Message}";
+        }
     }
 
     /// <summary>Drops what is on the target and was not there before; can be repeated.</summary>
@@ -188,16 +210,13 @@ public sealed class SchemaTransfer : IDisposable
 
     private async Task<SchemaTool> FindToolAsync(CancellationToken cancellationToken)
     {
-        var tool = await SchemaTool.FindAsync(_time, cancellationToken).ConfigureAwait(false)
-            ?? throw new PgClusterException(
-                Reason.MissingProgram, "pg_dump is not installed here; on Debian and Ubuntu it is in the package 'postgresql-client'.");
-        var version = await NamesAsync(_databases.Source, "SHOW server_version_num", cancellationToken).ConfigureAwait(false);
-        var major = int.Parse(version[0], CultureInfo.InvariantCulture) / 10000;
-        return tool.Major >= major
-            ? tool
-            : throw new PgClusterException(
-                Reason.MissingProgram,
-                Text($"pg_dump {tool.Major} ({tool.Dump}) cannot read PostgreSQL {major}; install the client programs of version {major} or later."));
+        var majors = await SwitchoverErrors.GuardAsync(
+            "the servers' versions could not be read",
+            () => Task.WhenAll(Sql.MajorAsync(_databases.Source, cancellationToken), Sql.MajorAsync(_databases.Target, cancellationToken))).ConfigureAwait(false);
+        var tool = await SchemaTool.FindAsync(majors[0], majors[1], _time, cancellationToken).ConfigureAwait(false);
+        return SchemaToolRule.Check(tool?.Major, majors[0], majors[1]) is { Status: CheckStatus.Failed } check
+            ? throw new PgClusterException(check.Reason, $"{check.Evidence} -- {check.Remedy}")
+            : tool!;
     }
 
     private async Task<SchemaTool> DumpAsync(CancellationToken cancellationToken)
@@ -224,39 +243,48 @@ public sealed class SchemaTransfer : IDisposable
         ClientEnvironment.Of(
             uri, await SwitchoverErrors.GuardAsync($"{uri} does not answer", () => SessionDefaults.OptionsAsync(database, uri, cancellationToken)).ConfigureAwait(false));
 
-    private async Task<string> RestoreAsync(SchemaTool tool, IReadOnlyList<string> arguments, CancellationToken cancellationToken) => await RunAsync(
-        tool.Restore,
-        [.. arguments, "--exit-on-error", "--no-password", "--no-publications", "--no-subscriptions",
-            "--dbname=" + ClientEnvironment.Database(_databases.TargetUri), Archive],
-        await EnvironmentAsync(_databases.Target, _databases.TargetUri, cancellationToken).ConfigureAwait(false),
-        cancellationToken).ConfigureAwait(false);
+    private async Task RestoreAsync(SchemaTool tool, List<SchemaEntry> entries, IReadOnlyList<string> arguments, CancellationToken cancellationToken)
+    {
+        if (entries.Count == 0)
+        {
+            return;
+        }
+
+        var list = Archive + ".list";
+        await File.WriteAllLinesAsync(list, entries.Select(e => e.Line), cancellationToken).ConfigureAwait(false);
+        await RunAsync(
+            tool.Restore,
+            [.. arguments, "--use-list=" + list, "--no-password", "--no-tablespaces", "--dbname=" + ClientEnvironment.Database(_databases.TargetUri), Archive],
+            await EnvironmentAsync(_databases.Target, _databases.TargetUri, cancellationToken).ConfigureAwait(false),
+            cancellationToken).ConfigureAwait(false);
+    }
 
     private Task<string> RunAsync(
         string program, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string?> environment, CancellationToken cancellationToken) =>
         ProgramRunner.RunCheckedAsync(
             new ProgramCommand(program, arguments) { Environment = environment }, Reason.PreflightFailed, Timeout.InfiniteTimeSpan, _time, cancellationToken);
 
-    /// <summary>Writes the list of what is to be made: the archive names each object by its oid on the source, so nothing has to be guessed from
-    /// names.</summary>
-    private async Task<(string File, int Made, int Left)> ListAsync(SchemaTool tool, CancellationToken cancellationToken)
+    private async Task<List<SchemaEntry>> EntriesAsync(SchemaTool tool, IReadOnlyList<string> arguments, CancellationToken cancellationToken)
     {
-        var all = await RunAsync(tool.Restore, ["--list", "--section=post-data", Archive], new Dictionary<string, string?>(), cancellationToken)
-            .ConfigureAwait(false);
-        var entries = all.Split('\n').Select(SchemaEntry.TryParse).OfType<SchemaEntry>().Where(e => !IsOurs(e)).ToList();
-        var once = entries.Where(e => MadeOnce.TryGetValue(e.Catalog, out var kind) && e.Text.StartsWith(kind, StringComparison.Ordinal)).ToList();
-        var ours = await SwitchoverErrors.GuardAsync("the source's catalog could not be read", () => IdentifyAsync(once, cancellationToken))
-            .ConfigureAwait(false);
-        var theirs = (await NamesAsync(_databases.Target, PostDataObjects, cancellationToken).ConfigureAwait(false)).ToHashSet(StringComparer.Ordinal);
-        var there = once.Where(e => ours.TryGetValue((e.Catalog, e.Oid), out var name) && theirs.Contains(name)).ToHashSet();
-        var list = new StringBuilder();
-        foreach (var entry in entries.Where(e => !there.Contains(e)))
-        {
-            list.Append(entry.Line).Append('\n');
-        }
+        var all = await RunAsync(tool.Restore, ["--list", .. arguments, Archive], new Dictionary<string, string?>(), cancellationToken).ConfigureAwait(false);
+        return [.. all.Split('\n').Select(SchemaEntry.TryParse).OfType<SchemaEntry>().Where(e => !IsOurs(e))];
+    }
 
-        var file = Archive + ".list";
-        await File.WriteAllTextAsync(file, list.ToString(), cancellationToken).ConfigureAwait(false);
-        return (file, entries.Count - there.Count, there.Count);
+    /// <summary>What is still to be made after the rows, and how much is there.</summary>
+    private async Task<(List<SchemaEntry> Missing, int There)> MissingAsync(SchemaTool tool, CancellationToken cancellationToken)
+    {
+        var entries = await EntriesAsync(tool, ["--section=post-data"], cancellationToken).ConfigureAwait(false);
+        var once = entries.FindAll(e => MadeOnce.TryGetValue(e.Catalog, out var kind) && e.Text.StartsWith(kind, StringComparison.Ordinal));
+        var there = await ThereAsync(once, PostDataObjects, cancellationToken).ConfigureAwait(false);
+        return ([.. entries.Except(there).Where(e => !e.MayFail)], there.Count);
+    }
+
+    /// <summary>Those that a query finds on the target: the archive names each object by its oid on the source, so nothing has to be guessed from names.</summary>
+    private async Task<List<SchemaEntry>> ThereAsync(List<SchemaEntry> entries, string objects, CancellationToken cancellationToken)
+    {
+        var ours = await SwitchoverErrors.GuardAsync("the source's catalog could not be read", () => IdentifyAsync(entries, cancellationToken)).ConfigureAwait(false);
+        var theirs = (await NamesAsync(_databases.Target, objects, cancellationToken).ConfigureAwait(false)).ToHashSet(StringComparer.Ordinal);
+        return entries.FindAll(e => ours.TryGetValue((e.Catalog, e.Oid), out var name) && theirs.Contains(name));
     }
 
     /// <summary>Triggers of a run that goes on, or of the run before, stand on the application's tables.</summary>
@@ -288,22 +316,7 @@ public sealed class SchemaTransfer : IDisposable
     }
 
     private static Task<List<string>> NamesAsync(NpgsqlDataSource database, string sql, CancellationToken cancellationToken) =>
-        SwitchoverErrors.GuardAsync("the catalog could not be read", () => ReadNamesAsync(database, sql, cancellationToken));
-
-    private static async Task<List<string>> ReadNamesAsync(NpgsqlDataSource database, string sql, CancellationToken cancellationToken)
-    {
-        var command = database.CreateCommand(sql);
-        await using var commandGuard = command.ConfigureAwait(false);
-        var reader = await command.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
-        await using var readerGuard = reader.ConfigureAwait(false);
-        var names = new List<string>();
-        while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
-        {
-            names.Add(reader.GetString(0));
-        }
-
-        return names;
-    }
+        SwitchoverErrors.GuardAsync("the catalog could not be read", () => Sql.ListAsync(database, sql, cancellationToken));
 
     private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 }

@@ -11,6 +11,6 @@ public sealed record SwitchoverFacts(DatabaseFacts Source, DatabaseFacts Target)
     /// <summary>Whether an interrupted run of the same tables and engine is gone on with: what the target holds is its copy.</summary>
     public bool Resumes { get; init; }
 
-    /// <summary>Major version of the newest pg_dump of this machine; null when there is none, or it was not looked for.</summary>
+    /// <summary>Major version of the pg_dump of this machine that fits best; null when there is none, or it was not looked for.</summary>
     public int? DumpMajor { get; init; }
 }

@@ -278,7 +278,7 @@ public static partial class SwitchoverPreflight
 
         if (options.CopySchema)
         {
-            yield return Dump(facts);
+            yield return SchemaToolRule.Check(facts.DumpMajor, source.Major, target.Major);
             var there = target.Catalog.Tables.Select(t => t.Name).Concat(target.Catalog.Parents).ToHashSet();
             string[] both = [.. source.Catalog.Tables.Select(t => t.Name).Concat(source.Catalog.Parents).Where(there.Contains).Select(n => $"{n}")];
             yield return facts.Resumes && both.Length > 0
@@ -307,14 +307,6 @@ public static partial class SwitchoverPreflight
                 + "; no SQL says what the target's disk has free",
             "see that the target has about twice that, and WAL, free");
     }
-
-    private static PreflightCheck Dump(SwitchoverFacts facts) => facts.DumpMajor is not { } major
-        ? Fail("SchemaTool", "pg_dump is not installed here", Text($"install the client programs of PostgreSQL {facts.Source.Major} or later"),
-            Reason.MissingProgram)
-        : major < facts.Source.Major
-            ? Fail("SchemaTool", Text($"pg_dump {major} cannot read PostgreSQL {facts.Source.Major}"),
-                Text($"install the client programs of PostgreSQL {facts.Source.Major} or later"), Reason.MissingProgram)
-            : Pass("SchemaTool", Text($"pg_dump {major}"));
 
     private static PreflightCheck Collations(DatabaseFacts source, DatabaseFacts target)
     {

@@ -1,5 +1,6 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Switchover;
+using PgCluster.Engine.Switchover;
 
 namespace PgCluster.Tests.Unit.Switchover;
 
@@ -41,4 +42,14 @@ public sealed class SchemaTransferRulesTests
         Assert.Null(environment["PGSERVICE"]);
         Assert.Equal("dbname='d b'", ClientEnvironment.Database(uri));
     }
+
+    [Theory]
+    [InlineData(new[] { 14, 15, 18 }, 14, 16, 15, true)]
+    [InlineData(new[] { 13, 16, 17 }, 14, 15, 16, true)]
+    [InlineData(new[] { 15, 17, 18 }, 15, 17, 17, true)]
+    [InlineData(new[] { 18 }, 15, 17, 18, true)]
+    [InlineData(new[] { 18 }, 14, 16, 18, false)]
+    [InlineData(new[] { 16, 17 }, 17, 16, 16, false)]
+    public void The_client_programs_fit_both_servers(int[] installed, int source, int target, int chosen, bool works) => Assert.Equal(
+        (chosen, works), (SchemaToolRule.Choose(installed, source, target), SchemaToolRule.Check(chosen, source, target).Status == CheckStatus.Passed));
 }
