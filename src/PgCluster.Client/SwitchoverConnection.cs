@@ -203,7 +203,7 @@ public sealed class SwitchoverConnection : IAsyncDisposable
             DurationSeconds = result.Elapsed.TotalSeconds,
             PausedSeconds = WriteStopSeconds(result.Steps),
             Steps = result.Steps,
-            Error = result.Error?.Message,
+            Error = result.Error is { } error ? error.Message + LeftBehind(result, definition, run.RunId) : null,
             ErrorReason = result.Error?.Reason,
         };
         if (cluster is not null)
@@ -370,6 +370,13 @@ public sealed class SwitchoverConnection : IAsyncDisposable
             throw new PgClusterException(e.Reason, $"{name}: {e.Message}", e) { Target = name };
         }
     }
+
+    /// <summary>What a run that failed goes on keeping for the next one, at the cost of the source's disk.</summary>
+    private static string LeftBehind(OperationResult result, SwitchoverDefinition definition, Guid runId) =>
+        result.Outcome == OperationOutcome.RolledBack && result.Steps.Any(s => s.Name == SwitchoverSteps.Track && (s.Succeeded || result.Error?.Reason == Reason.SchemaChanged))
+            ? $" ({(definition.Engine == SwitchoverEngine.Logical ? $"slot {RunLinks.Of(runId).Forward} keeps WAL" : "the change log grows")} on the source "
+                + "until Start-PgSwitchover goes on or Reset-PgSwitchover removes it)"
+            : "";
 
     private static double? WriteStopSeconds(IReadOnlyList<StepReport> steps)
     {

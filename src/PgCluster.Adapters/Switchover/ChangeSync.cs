@@ -42,6 +42,9 @@ internal sealed class ChangeSync : IAsyncDisposable
     /// <summary>The session on the source.</summary>
     internal NpgsqlConnection Source => _source;
 
+    /// <summary>True while the target may lack its indexes: each key would cost a scan of its table.</summary>
+    internal bool WithoutIndexes { get; set; }
+
     internal static async Task<ChangeSync> OpenAsync(
         SwitchoverDatabases databases, SwitchoverCatalog catalog, TimeProvider time, ILogger logger, CancellationToken cancellationToken)
     {
@@ -83,6 +86,8 @@ internal sealed class ChangeSync : IAsyncDisposable
         }
 
         await SwitchoverSession.BeginApplyAsync(_target, durable: true, cancellationToken).ConfigureAwait(false);
+        await SwitchoverSession.ExecuteAsync(_target, WithoutIndexes ? ["SET LOCAL enable_seqscan = on", "SET LOCAL enable_hashjoin = on"] : [], cancellationToken)
+            .ConfigureAwait(false);
         var deletes = new List<string>();
         var inserts = new List<string>();
 

@@ -26,6 +26,7 @@ public sealed class ChangelogEngine : IDataEngine
     private SwitchoverCatalog? _catalog;
     private ChangeSync? _sync;
     private bool _targetTracked;
+    private bool _resumed;
 
     /// <summary>Connects to nothing yet.</summary>
     /// <param name="databases">Source and target; for a way back they have changed places. They stay the caller's.</param>
@@ -62,6 +63,7 @@ public sealed class ChangelogEngine : IDataEngine
         }
 
         var installed = await _onSource.InstallAsync(_run, tables, missing => ForgetAsync(missing, cancellationToken), cancellationToken).ConfigureAwait(false);
+        _resumed = installed < tables.Count;
         return Say($"{tables.Count} tables are tracked, {installed} of them from now on");
     });
 
@@ -79,6 +81,17 @@ public sealed class ChangelogEngine : IDataEngine
             new TableCopyRequest { Run = _run, Jobs = _options.Jobs, KeepCopied = true, Truncate = _options.TruncateTarget },
             progress,
             cancellationToken).ConfigureAwait(false);
+        if (_resumed && _options.CopySchema)
+        {
+            // Constraints come next. They need all tables as of one moment, with what was corrected since they failed.
+            await SwitchoverSession.GuardAsync("Catching up", async () =>
+            {
+                (await OpenAsync(cancellationToken).ConfigureAwait(false)).WithoutIndexes = true;
+                return await SyncAsync(fenced: null, cancellationToken).ConfigureAwait(false);
+            }).ConfigureAwait(false);
+            await CloseAsync().ConfigureAwait(false);
+        }
+
         return Say($"{copied.Tables} tables, {copied.Rows} rows, {copied.Bytes} bytes copied in {copied.ElapsedSeconds:0.0} s");
     }
 

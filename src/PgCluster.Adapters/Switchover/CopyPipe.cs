@@ -21,12 +21,19 @@ internal static class CopyPipe
     {
         if (binary)
         {
+            // SQL_ASCII holds any bytes, which the server refuses to send or take as UTF-8.
+            await SpeakAsync("SQL_ASCII").ConfigureAwait(false);
             await RunBinaryAsync(source, copyOut, target, copyIn, sent, cancellationToken).ConfigureAwait(false);
+            await SpeakAsync("UTF8").ConfigureAwait(false);
         }
         else
         {
             await RunTextAsync(source, copyOut, target, copyIn, sent, cancellationToken).ConfigureAwait(false);
         }
+
+        Task SpeakAsync(string encoding) => Task.WhenAll(new[] { source, target }
+            .Where(side => side.PostgresParameters.GetValueOrDefault("server_encoding") == "SQL_ASCII")
+            .Select(side => Sql.ExecuteAsync(side, $"SET LOCAL client_encoding = '{encoding}'", cancellationToken)));
     }
 
     private static async Task RunBinaryAsync(

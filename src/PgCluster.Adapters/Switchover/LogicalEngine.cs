@@ -80,6 +80,7 @@ public sealed class LogicalEngine : IDataEngine
     {
         if (_links.Flowing || await _link.HasSubscriptionAsync(cancellationToken).ConfigureAwait(false))
         {
+            await ApplyCorrectionsAsync(cancellationToken).ConfigureAwait(false);
             return "copied before";
         }
 
@@ -201,7 +202,21 @@ public sealed class LogicalEngine : IDataEngine
             await _link.RefreshAsync(_time, cancellationToken).ConfigureAwait(false);
         }
 
+        await ApplyCorrectionsAsync(cancellationToken).ConfigureAwait(false);
         return string.Create(CultureInfo.InvariantCulture, $"{done.Count} tables were copied before the interruption, {rest.Count} by table synchronization now");
+    }
+
+    /// <summary>Constraints come next, and need what was corrected since they failed. No update can be applied before the keys are there.</summary>
+    private async Task ApplyCorrectionsAsync(CancellationToken cancellationToken)
+    {
+        var target = await CatalogReader.ReadAsync(_databases.Target, _options, cancellationToken).ConfigureAwait(false);
+        if (_options.CopySchema && !Keyed(_catalog).Except(Keyed(target)).Any())
+        {
+            await _link.SubscribeAsync(_databases.SourceUri.ReachedBy(_options.SourceUriForTarget), cancellationToken).ConfigureAwait(false);
+            await _link.SettleAsync(_time, cancellationToken).ConfigureAwait(false);
+        }
+
+        static IEnumerable<TableName> Keyed(SwitchoverCatalog catalog) => catalog.Tables.Where(t => t.Key.Count > 0).Select(t => t.Name);
     }
 
     private async Task ReleaseSnapshotAsync()

@@ -160,9 +160,10 @@ internal static class SwitchoverSession
         }
     }
 
-    /// <summary>The product's error for one of the driver.</summary>
-    internal static PgClusterException Failure(string what, NpgsqlException cause) =>
-        new(
+    /// <summary>The product's error for one of the driver. Classes 22 and 23 are about what a row holds.</summary>
+    internal static PgClusterException Failure(string what, NpgsqlException cause) => cause is PostgresException { SqlState: ['2', '2' or '3', ..] } data
+        ? new(Reason.DataRejected, $"{what} failed: {data.SqlState} {data.MessageText} -- correct those rows on the source, or what refuses them on the target", cause)
+        : new(
             cause is PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege } ? Reason.PreflightFailed : Reason.PostgresUnavailable,
             cause is PostgresException server
                 ? string.Create(CultureInfo.InvariantCulture, $"{what} failed: {server.SqlState} {server.MessageText}")

@@ -211,7 +211,14 @@ public sealed class TableCopier
             {
                 stop.Token.ThrowIfCancellationRequested();
                 meter.Started(part);
-                await CopyPartAsync(source, target, part, run, mayTruncate(part), meter, stop.Token).ConfigureAwait(false);
+                try
+                {
+                    await CopyPartAsync(source, target, part, run, mayTruncate(part), meter, stop.Token).ConfigureAwait(false);
+                }
+                catch (PostgresException e)
+                {
+                    throw SwitchoverSession.Failure($"The copy of {part.Table.Name}", e);
+                }
             }
 
             await SwitchoverSession.ExecuteAsync(source, "ROLLBACK", stop.Token).ConfigureAwait(false);

@@ -48,7 +48,7 @@ public sealed class TableCopierTests(PostgresInstance server) : IClassFixture<Po
             server, "CREATE TABLE item (id integer PRIMARY KEY, v text)", "INSERT INTO item SELECT g, repeat('x', 1000) FROM generate_series(1, 20000) g");
         await TwoDatabases.ExecuteAsync(two.Target, "INSERT INTO item VALUES (10, 'in the way')");
         var error = await Assert.ThrowsAsync<PgClusterException>(() => CopyAsync(two, new TableCopyRequest { Run = Guid.NewGuid() }));
-        Assert.Equal(Reason.PostgresUnavailable, error.Reason);
+        Assert.Equal(Reason.DataRejected, error.Reason);
         Assert.Contains(PostgresErrorCodes.UniqueViolation, error.Message, StringComparison.Ordinal);
         Assert.Equal(1, await TwoDatabases.ScalarAsync<long>(two.Target, "SELECT count(*) FROM item"));
     }
