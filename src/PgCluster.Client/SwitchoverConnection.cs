@@ -73,7 +73,10 @@ public sealed class SwitchoverConnection : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(options);
         var definition = new SwitchoverDefinition(Redact(options), SwitchoverEngine.Auto);
-        var facts = await FactsReader.ReadAsync(WithUris(options), Tag(ConnectionTag.NodeOnCurrent), _time, cancellationToken).ConfigureAwait(false);
+
+        // Only whether they are one is asked here: no subscription is tried.
+        var facts = await FactsReader.ReadAsync(
+            WithUris(options) with { Engine = SwitchoverEngine.Changelog }, Tag(ConnectionTag.NodeOnCurrent), _time, cancellationToken).ConfigureAwait(false);
         if (facts.SameDatabase)
         {
             throw new PgClusterException(Reason.PreflightFailed, $"source and target are the same database: {_databases.SourceUri}");
@@ -497,6 +500,7 @@ public sealed class SwitchoverConnection : IAsyncDisposable
             lag is { } behind
                 ? new("WayBack", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{to} is {behind} behind {from} ({definition.Engine})"))
                 : new("WayBack", CheckStatus.Failed, $"nothing flows from {from} to {to}", "the way back ends with Complete-PgSwitchover; move the application by a switchover of its own", Reason.SwitchoverNotReady),
+            .. lag is null ? [] : await WayBack.CheckAsync(_databases, back, definition.Options, now.RunId!.Value, cancellationToken).ConfigureAwait(false),
         ];
         var options = definition.Options with
         {

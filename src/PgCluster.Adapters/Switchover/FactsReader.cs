@@ -38,7 +38,11 @@ public static class FactsReader
           EXISTS (SELECT FROM pg_locks l WHERE l.locktype = 'advisory' AND l.database = d.oid AND l.classid = 0 AND l.objid = 4370 AND l.objsubid = 1
             AND l.granted),
           EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = 'pgcluster_switchover'
-            AND c.relname = '{StateTable}')
+            AND c.relname = '{StateTable}'),
+          (SELECT count(*)::int FROM pg_subscription WHERE subenabled AND NOT (subdbid = d.oid AND subname LIKE 'pgcluster%')),
+          current_setting('max_locks_per_transaction')::int * (current_setting('max_connections')::int + current_setting('max_prepared_transactions')::int),
+          ARRAY (SELECT name || ' = ' || current_setting(name) FROM pg_settings
+            WHERE (name = 'max_slot_wal_keep_size' AND setting <> '-1') OR (name = 'idle_replication_slot_timeout' AND setting <> '0'))
         FROM pg_database d, pg_roles r WHERE d.datname = current_database() AND r.rolname = current_user
         """;
 
@@ -162,7 +166,7 @@ public static class FactsReader
             };
             return source is null || target is null || sides.Any(s => s.Problem != DatabaseProblem.None)
                 ? facts
-                : await TogetherAsync(source, target, facts, cancellationToken).ConfigureAwait(false);
+                : await TogetherAsync(source, target, facts, options, cancellationToken).ConfigureAwait(false);
         }
         finally
         {
@@ -271,6 +275,9 @@ public static class FactsReader
                 LargeObjects = row.GetInt64(18),
                 HiddenSessions = row.GetInt32(19),
                 RunLocked = row.GetBoolean(20),
+                UsedApplyWorkers = row.GetInt32(22),
+                MaxLocks = row.GetInt32(23),
+                SlotLimits = row.GetFieldValue<string[]>(24),
             };
         }).ConfigureAwait(false);
         if (facts.VersionNumber < 120000)
@@ -282,6 +289,7 @@ public static class FactsReader
             Name: row.GetString(0), Kind: row.GetString(1), Owned: row.GetBoolean(2), Trigger: row.GetBoolean(3), Read: row.GetBoolean(4),
             Write: row.GetBoolean(5), Hides: row.GetBoolean(6), Tablespace: row.GetString(7))).ConfigureAwait(false);
         var carried = relations.Where(r => r.Kind is "r" or "S").ToList();
+        var catalog = await CatalogReader.ReadAsync(database, options, cancellationToken).ConfigureAwait(false);
         return facts with
         {
             State = hasState
@@ -296,7 +304,9 @@ public static class FactsReader
             Roles = await NamesAsync("SELECT rolname::text FROM pg_roles ORDER BY 1").ConfigureAwait(false),
             UsedRoles = await NamesAsync(UsedRoles).ConfigureAwait(false),
             Schemas = await NamesAsync(SchemaNames).ConfigureAwait(false),
-            Catalog = await CatalogReader.ReadAsync(database, options, cancellationToken).ConfigureAwait(false),
+            Catalog = catalog,
+            Changes = hasState ? await SchemaOutline.SinceKeptAsync(connection, catalog.Outline, cancellationToken).ConfigureAwait(false) : null,
+            Settings = await DatabaseSettings.ReadAsync(database, cancellationToken).ConfigureAwait(false),
             NotOwned = [.. carried.Where(r => r.Kind == "r" && !r.Owned).Select(r => r.Name)],
             NoTrigger = [.. carried.Where(r => !r.Trigger).Select(r => r.Name)],
             NotReadable = [.. carried.Where(r => !r.Read).Select(r => r.Name)],
@@ -322,15 +332,21 @@ public static class FactsReader
             (await ListAsync(sql, row => (row.GetString(0), row.GetString(1))).ConfigureAwait(false)).ToDictionary(p => p.Item1, p => p.Item2);
     }
 
-    /// <summary>What only both together show: whether they are one, and whether the tables that will be filled are empty.</summary>
+    /// <summary>What only both together show: whether they are one, whether they reach each other, and whether the tables that will be filled are empty.</summary>
     private static async Task<SwitchoverFacts> TogetherAsync(
-        NpgsqlDataSource source, NpgsqlDataSource target, SwitchoverFacts facts, CancellationToken cancellationToken)
+        NpgsqlDataSource source, NpgsqlDataSource target, SwitchoverFacts facts, SwitchoverOptions options, CancellationToken cancellationToken)
     {
         var side = facts.Source;
         try
         {
             var holder = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
             await using var holderGuard = holder.ConfigureAwait(false);
+            var logical = options.Engine != SwitchoverEngine.Changelog;
+            var from = facts.Source.Catalog.Tables.Count == 0 ? facts.Source : await Trials.OfRowsAsync(holder, facts.Source, options, cancellationToken).ConfigureAwait(false);
+            if (logical && options.WayBack)
+            {
+                from = await Trials.OfSubscriptionAsync(holder, from, facts.Target, options.TargetUri, options.TargetUriForSource, cancellationToken).ConfigureAwait(false);
+            }
 
             // Of the transaction, not the session: it is let go with the backend that took it, whatever stands in between.
             var transaction = await holder.BeginTransactionAsync(cancellationToken).ConfigureAwait(false);
@@ -348,10 +364,14 @@ public static class FactsReader
                       AND l.locktype = 'advisory' AND l.objsubid = 1 AND (l.classid::bigint << 32 | l.objid::bigint) = {key})
                     """),
                 cancellationToken).ConfigureAwait(false);
+            var to = logical
+                ? await Trials.OfSubscriptionAsync(connection, facts.Target, from, options.SourceUri, options.SourceUriForTarget, cancellationToken).ConfigureAwait(false)
+                : facts.Target;
             return facts with
             {
                 SameDatabase = same,
-                Target = facts.Target with { NotEmpty = await NotEmptyAsync(connection, facts, cancellationToken).ConfigureAwait(false) },
+                Source = from,
+                Target = to with { NotEmpty = await NotEmptyAsync(connection, facts, cancellationToken).ConfigureAwait(false) },
             };
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or SocketException)
@@ -389,13 +409,13 @@ public static class FactsReader
     }
 
     /// <summary>Each statement in a transaction of its own, so that nothing it sets outlives it.</summary>
-    private static async Task<List<T>> ListAsync<T>(
+    internal static async Task<List<T>> ListAsync<T>(
         NpgsqlConnection connection, string sql, SwitchoverOptions? options, Func<NpgsqlDataReader, T> read, CancellationToken cancellationToken)
     {
         var transaction = await connection.BeginTransactionAsync(cancellationToken).ConfigureAwait(false);
         await using var transactionGuard = transaction.ConfigureAwait(false);
         await ScalarAsync<object>(
-            connection, Text($"SET LOCAL statement_timeout = '{StatementSeconds}s'; SET LOCAL search_path = pg_catalog"), cancellationToken)
+            connection, Text($"SET LOCAL statement_timeout = '{StatementSeconds}s'; SET LOCAL search_path = pg_catalog; SET LOCAL jit = off"), cancellationToken)
             .ConfigureAwait(false);
         var command = new NpgsqlCommand(sql, connection, transaction);
         await using var commandGuard = command.ConfigureAwait(false);

@@ -108,15 +108,9 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
             return;
         }
 
-        await Sql.ExecuteAsync(
-            to,
-
-            // Else the server writes the statement, password included, into its log when it cannot connect. Only a superuser can keep it from that.
-            "SELECT set_config(name, value, true) FROM (VALUES ('log_min_error_statement', 'panic'), ('log_statement', 'none'), ('log_min_duration_statement', '-1')) AS quiet(name, value) "
-                + "WHERE EXISTS (SELECT FROM pg_roles WHERE rolname = current_user AND rolsuper); "
-                + $"CREATE SUBSCRIPTION {Quoted} CONNECTION {TableName.Literal(publisher.ToConnectionInfo(name))} PUBLICATION {Quoted} "
-                + $"WITH (create_slot = false, slot_name = {Literal}, copy_data = false, enabled = true)",
-            cancellationToken).ConfigureAwait(false);
+        var connection = await to.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        await using var guard = connection.ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, Subscriptions.Create(connection, name, publisher), cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Lets PostgreSQL copy the tables that the publication has and the subscription has not, and waits until all are in step.</summary>

@@ -21,7 +21,7 @@ internal static class NewTableRefusal
               END IF;
             END
             """;
-        return connection.PostgresParameters.GetValueOrDefault("is_superuser") != "on" ? Task.CompletedTask : Sql.ExecuteAsync(
+        return !Sql.IsSuperuser(connection) ? Task.CompletedTask : Sql.ExecuteAsync(
             connection,
             $"""
             DROP FUNCTION IF EXISTS {Function} CASCADE;

@@ -61,4 +61,6 @@ internal static class Sql
     /// <summary>The server's major version.</summary>
     internal static async Task<int> MajorAsync(NpgsqlDataSource source, CancellationToken cancellationToken) =>
         int.Parse((await ScalarAsync(source, "SHOW server_version_num", cancellationToken).ConfigureAwait(false))!, CultureInfo.InvariantCulture) / 10000;
+
+    internal static bool IsSuperuser(NpgsqlConnection connection) => connection.PostgresParameters.GetValueOrDefault("is_superuser") == "on";
 }

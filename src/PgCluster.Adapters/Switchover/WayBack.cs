@@ -23,4 +23,23 @@ public static class WayBack
             row => row.GetFieldValue<uint>(0),
             cancellationToken).ConfigureAwait(false)).ToHashSet();
     }
+
+    /// <summary>Whether the database that was left can still hold what the one in charge has.</summary>
+    /// <param name="databases">Both.</param>
+    /// <param name="fromTarget">True when the target is in charge.</param>
+    /// <param name="options">What is moved.</param>
+    /// <param name="runId">The run that led there.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public static Task<IReadOnlyList<PreflightCheck>> CheckAsync(
+        SwitchoverDatabases databases, bool fromTarget, SwitchoverOptions options, Guid runId, CancellationToken cancellationToken) =>
+        SwitchoverSession.GuardAsync("Comparing the schemas", async () =>
+        {
+            var (now, old) = fromTarget ? (databases.Target, databases.Source) : (databases.Source, databases.Target);
+            var connection = await now.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+            await using var guard = connection.ConfigureAwait(false);
+            return SwitchoverPreflight.OfWayBack(
+                await CatalogReader.ReadAsync(now, options, cancellationToken).ConfigureAwait(false),
+                await CatalogReader.ReadAsync(old, options, cancellationToken).ConfigureAwait(false),
+                await ReadTablesAsync(connection, runId, cancellationToken).ConfigureAwait(false));
+        });
 }

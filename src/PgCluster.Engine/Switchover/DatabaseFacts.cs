@@ -1,5 +1,10 @@
 namespace PgCluster.Engine.Switchover;
 
+/// <summary>An expression that works only with the application's search_path.</summary>
+/// <param name="Text">Where it is, and what the server said.</param>
+/// <param name="IsIndex">True for that of an index.</param>
+public sealed record PathBoundExpression(string Text, bool IsIndex);
+
 /// <summary>What was read from one of the two databases. Lists of objects name those of what is moved, qualified.</summary>
 public sealed record DatabaseFacts
 {
@@ -161,6 +166,36 @@ public sealed record DatabaseFacts
 
     /// <summary>Whether a run holds its lock in the database.</summary>
     public bool RunLocked { get; init; }
+
+    /// <summary>Enabled subscriptions of the server, each of which takes a worker; those of a switchover in this database aside.</summary>
+    public int UsedApplyWorkers { get; init; }
+
+    /// <summary>Settings by which the server gives up a slot that is not read, with their values.</summary>
+    public IReadOnlyList<string> SlotLimits { get; init; } = [];
+
+    /// <summary>Locks that the server has room for.</summary>
+    public int MaxLocks { get; init; } = int.MaxValue;
+
+    /// <summary>Settings and rights of the database itself.</summary>
+    public IReadOnlyList<DatabaseSetting> Settings { get; init; } = [];
+
+    /// <summary>Types in tables without a key that have no equality.</summary>
+    public IReadOnlyList<string> UncomparableTypes { get; init; } = [];
+
+    /// <summary>Indexes, checks and generated columns whose functions fail with an empty search_path.</summary>
+    public IReadOnlyList<PathBoundExpression> PathBound { get; init; } = [];
+
+    /// <summary>Check constraints with a function of the application that is not immutable.</summary>
+    public IReadOnlyList<string> MutableChecks { get; init; } = [];
+
+    /// <summary>Why a subscription to the other database could not be made; empty when it could, null when it was not tried.</summary>
+    public string? SubscriptionProblem { get; init; }
+
+    /// <summary>What has changed since its last run began; null when nothing has.</summary>
+    public SchemaChanges? Changes { get; init; }
+
+    /// <summary>Whether the role may make a subscription.</summary>
+    public bool MaySubscribe => Superuser || (Major >= 16 && CanSubscribe && CanCreate);
 
     /// <summary>Major version.</summary>
     public int Major => VersionNumber / 10000;

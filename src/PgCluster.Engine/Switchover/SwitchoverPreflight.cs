@@ -43,6 +43,7 @@ public static partial class SwitchoverPreflight
                 Pointer("SourceState", facts.Source), Pointer("TargetState", facts.Target),
                 .. engine == SwitchoverEngine.Logical ? logical : changelog,
                 .. ContentChecks(facts, options),
+                .. DatabaseChecks(facts, options),
                 .. LossChecks(facts, options),
                 .. ActivityChecks(facts, options),
             ],
@@ -134,99 +135,6 @@ public static partial class SwitchoverPreflight
                 ? Warn(name, $"an interrupted run left {side.Address} in_progress",
                     "Reset-PgSwitchover removes what it left, or Start-PgSwitchover resumes it")
                 : Pass(name, side.State.Length == 0 ? "no switchover has been here" : "no switchover is under way");
-
-    private static IEnumerable<PreflightCheck> LogicalChecks(SwitchoverFacts facts, SwitchoverOptions options)
-    {
-        yield return Publisher("LogicalSource", facts.Source, slots: 2);
-        yield return Subscriber("LogicalTarget", facts.Target, facts.Source);
-        if (options.WayBack)
-        {
-            yield return Publisher("LogicalWayBackTarget", facts.Target, slots: 2);
-            yield return Subscriber("LogicalWayBackSource", facts.Source, facts.Target);
-        }
-
-        yield return Some("LogicalUnlogged", CheckStatus.Failed, [.. facts.Source.Catalog.Tables.Where(t => t.Unlogged).Select(t => $"{t.Name}")],
-            "unlogged tables, which logical replication does not carry", "exclude them, ALTER TABLE … SET LOGGED, or use the changelog engine");
-        yield return Some("LogicalKeys", CheckStatus.Warning, [.. facts.Source.Catalog.Tables.Where(WithoutIdentity).Select(t => $"{t.Name}")],
-            "tables without a replica identity get REPLICA IDENTITY FULL: each update and delete searches the whole table on the target",
-            "give them a primary key, or exclude them");
-        yield return Ownership("LogicalOwnership", facts.Source);
-        if (options.WayBack)
-        {
-            yield return Ownership("LogicalWayBackOwnership", facts.Target);
-        }
-
-        yield return options.SourceUriForTarget is null
-            ? Warn("LogicalRoute",
-                $"{facts.Target.Address} has to reach {facts.Source.Address} by that address; only the start of replication shows whether it does",
-                "see to network, pg_hba.conf and password, or give SourceUriForTarget")
-            : Pass("LogicalRoute", "the address for the target's server is given; only the start of replication shows whether it is right");
-    }
-
-    private static PreflightCheck Ownership(string name, DatabaseFacts side) => Some(name, CheckStatus.Failed, side.Superuser ? [] : side.NotOwned,
-        $"tables that {side.User} does not own and so cannot publish", "connect as their owner, as a member of it, or as a superuser");
-
-    private static bool WithoutIdentity(SwitchoverTable table) => table.ReplicaIdentity == 'n' || (table.ReplicaIdentity != 'f' && table.Key.Count == 0);
-
-    private static PreflightCheck Publisher(string name, DatabaseFacts side, int slots)
-    {
-        List<string> missing = [];
-        if (side.WalLevel != "logical")
-        {
-            missing.Add($"wal_level is {side.WalLevel}, not logical (needs a restart)");
-        }
-
-        if (side.MaxSlots - side.UsedSlots < slots)
-        {
-            missing.Add(Text($"{side.UsedSlots} of {side.MaxSlots} max_replication_slots are used, {slots} more are needed"));
-        }
-
-        if (side.MaxSenders - side.UsedSenders < 1)
-        {
-            missing.Add(Text($"{side.UsedSenders} of {side.MaxSenders} max_wal_senders are used"));
-        }
-
-        if (!side.Superuser && !side.Replication)
-        {
-            missing.Add($"{side.User} has no REPLICATION");
-        }
-
-        if (!side.CanCreate)
-        {
-            missing.Add($"{side.User} may not CREATE a publication in the database");
-        }
-
-        return Needs(name, side, missing,
-            Text($"wal_level logical, {side.MaxSlots - side.UsedSlots} slots and {side.MaxSenders - side.UsedSenders} WAL senders free"));
-    }
-
-    private static PreflightCheck Subscriber(string name, DatabaseFacts side, DatabaseFacts publisher)
-    {
-        List<string> missing = [];
-        if (side.MaxApplyWorkers < 1 || side.MaxWorkers < 1)
-        {
-            missing.Add(Text($"max_logical_replication_workers is {side.MaxApplyWorkers} and max_worker_processes {side.MaxWorkers}"));
-        }
-
-        // A subscription keeps its place in a replication origin.
-        if (side.MaxOrigins < 1)
-        {
-            missing.Add("there is no room for a replication origin: max_replication_slots, from 18 on max_active_replication_origins, is 0");
-        }
-
-        if (!side.Superuser && !(side.Major >= 16 && side.CanSubscribe && side.CanCreate))
-        {
-            missing.Add(side.Major >= 16
-                ? $"{side.User} is no superuser, or lacks pg_create_subscription or CREATE on the database"
-                : $"{side.User} is no superuser, which a subscription needs before PostgreSQL 16");
-        }
-
-        return Needs(name, side, missing, Text($"{side.MaxApplyWorkers} apply workers, and {side.User} may subscribe to {publisher.Address}"));
-    }
-
-    private static PreflightCheck Needs(string name, DatabaseFacts side, List<string> missing, string evidence) => missing.Count > 0
-        ? Fail(name, $"{side.Address}: {string.Join("; ", missing)}", "change that, or use the changelog engine")
-        : Pass(name, $"{side.Address}: {evidence}");
 
     private static IEnumerable<PreflightCheck> ChangelogChecks(SwitchoverFacts facts, SwitchoverOptions options)
     {
@@ -363,8 +271,8 @@ public static partial class SwitchoverPreflight
             ? Warn("LargeObjects", Text($"{source.LargeObjects}{(source.LargeObjects >= 1_000_000 ? " or more" : "")} large objects are not carried"),
                 "move them yourself, or do without")
             : Pass("LargeObjects", "none");
-        yield return Some("MaterializedViews", CheckStatus.Warning, source.MaterializedViews, "materialized views are not filled by the switchover",
-            "REFRESH MATERIALIZED VIEW on the target before the application reads them");
+        yield return Some("MaterializedViews", CheckStatus.Warning, source.MaterializedViews, "materialized views are filled once, after the copy",
+            "REFRESH MATERIALIZED VIEW on the target after the flip where they have to be newer");
         yield return Some("ForeignTables", CheckStatus.Warning, source.ForeignTables, "foreign tables: their rows stay where they are",
             "see that the target's server reaches them");
         yield return Some("OidColumns", CheckStatus.Warning, source.OidColumns,
