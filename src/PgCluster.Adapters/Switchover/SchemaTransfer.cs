@@ -18,8 +18,13 @@ public sealed class SchemaTransfer : IDisposable
         [1259] = "INDEX ", [2606] = "", [2620] = "", [2618] = "", [3256] = "", [3381] = "", [3466] = "",
     };
 
+    // Stands in every inventory but those of the first release, which overlooked partitioned tables: by one of those none may be taken for ours.
+    internal const string WithPartitioned = "with partitioned tables";
+
+    private const string Partitioned = "SELECT 'table ' || i.identity FROM pg_class c, pg_identify_object(c.tableoid, c.oid, 0) AS i WHERE c.relkind = 'p'";
+
     // Everything in a schema depends on it, and on a database-wide object nothing does. An extension's objects come and go with it.
-    private const string Inventory = """
+    private const string Inventory = $"""
         SELECT i.type || ' ' || i.identity
         FROM (
           SELECT d.classid, d.objid FROM pg_depend d JOIN pg_namespace n ON n.oid = d.refobjid
@@ -33,7 +38,8 @@ public sealed class SchemaTransfer : IDisposable
           UNION SELECT 'pg_foreign_server'::regclass, oid FROM pg_foreign_server
           UNION SELECT 'pg_cast'::regclass, oid FROM pg_cast WHERE oid >= 16384
         ) AS o, pg_identify_object(o.classid, o.objid, 0) AS i
-        WHERE NOT EXISTS (SELECT FROM pg_depend e WHERE e.classid = o.classid AND e.objid = o.objid AND e.deptype IN ('e', 'i'))
+        WHERE NOT EXISTS (SELECT FROM pg_depend e WHERE e.classid = o.classid AND e.objid = o.objid AND e.objsubid = 0 AND e.deptype IN ('e', 'i'))
+        UNION ALL SELECT '{WithPartitioned}'
         ORDER BY 1
         """;
 
@@ -158,7 +164,10 @@ public sealed class SchemaTransfer : IDisposable
         }
 
         var now = await NamesAsync(_databases.Target, Inventory, cancellationToken).ConfigureAwait(false);
-        string[] made = [.. now.Except(before.Objects).OrderBy(DropOrder).ThenBy(o => o, StringComparer.Ordinal)];
+        string[] unknown = before.Objects.Contains(WithPartitioned)
+            ? []
+            : [WithPartitioned, .. await NamesAsync(_databases.Target, Partitioned, cancellationToken).ConfigureAwait(false)];
+        string[] made = [.. now.Except(before.Objects).Except(unknown).OrderBy(DropOrder).ThenBy(o => o, StringComparer.Ordinal)];
         var connection = await SwitchoverErrors.GuardAsync(
             "the target does not answer", () => _databases.Target.OpenConnectionAsync(cancellationToken).AsTask()).ConfigureAwait(false);
         await using var connectionGuard = connection.ConfigureAwait(false);

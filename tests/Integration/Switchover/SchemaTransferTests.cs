@@ -13,7 +13,7 @@ public sealed class SchemaTransferTests(SwitchoverServers servers)
     {
         var options = await servers.CreateAsync(
             Schemas.Hard + "CREATE SCHEMA pgcluster_switchover; CREATE TABLE pgcluster_switchover.own (id int); CREATE PUBLICATION theirs FOR ALL TABLES",
-            "CREATE TABLE public.was_there (id int); CREATE TYPE public.kept AS ENUM ('x')");
+            "CREATE TABLE public.was_there (id int); CREATE TYPE public.kept AS ENUM ('x'); CREATE TABLE public.parted (id int) PARTITION BY LIST (id)");
         await using var databases = SwitchoverServers.Open(options);
         using var transfer = new SchemaTransfer(databases, options, null, TimeProvider.System);
 
@@ -35,6 +35,12 @@ public sealed class SchemaTransferTests(SwitchoverServers servers)
         Assert.Equal(transfer.Before!.Objects, (await look.LookAsync(Token)).Objects);
         Assert.Contains("table public.was_there", transfer.Before.Objects);
         await other.UndoAsync(Token);
+
+        // The first release kept no partitioned tables.
+        var older = new SchemaInventory([.. transfer.Before.Objects.Except([SchemaTransfer.WithPartitioned, "table public.parted"])]);
+        using var upgraded = new SchemaTransfer(databases, options, older, TimeProvider.System);
+        await upgraded.UndoAsync(Token);
+        Assert.Equal(1, await CountAsync(databases, "SELECT count(*) FROM pg_class WHERE relkind = 'p'"));
     }
 
     [Fact]
