@@ -74,6 +74,7 @@ Describe 'A switchover' -Tag Cluster {
         $status.TargetUri | Should -Be $new
         $status.SourcePointer | Should -Be 'Idle'
         $status.InCharge | Should -Match "/$($old.Split('/')[-1])$"
+        $status.Engine | Should -Be 'Changelog'
         $status.Options.Stop | Should -Be 'ReadOnly'
         $status.Options.Verify | Should -Be 'Full'
         ($status | Out-String) | Should -Match 'In charge'
@@ -96,6 +97,7 @@ Describe 'A switchover' -Tag Cluster {
         $steps = Get-PgSwitchover $old $new | Start-PgSwitchover -Limit $quick -WhatIf
         $steps | Should -BeOfType PgCluster.PlanStep
         $steps.Name | Should -Contain 'copy'
+        $steps.Name | Should -Contain 'analyze'
         $steps | Where-Object PointOfNoReturn | ForEach-Object Name | Should -Be 'flip'
         (Get-DatabaseDump $old), (Get-DatabaseDump $new) | Should -Be $before
     }

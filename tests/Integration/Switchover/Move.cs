@@ -1,6 +1,7 @@
 using System.Globalization;
 using Npgsql;
 using PgCluster.Client;
+using PgCluster.Engine.Operations;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Switchover;
@@ -32,7 +33,9 @@ internal sealed class Move : IAsyncDisposable
         };
     }
 
-    public SwitchoverOptions Options { get; }
+    public SwitchoverOptions Options { get; set; }
+
+    public string Name => _name;
 
     public string Source => PostgresInstance.ConnectionString(_servers.Source.Port, _name);
 
@@ -42,11 +45,11 @@ internal sealed class Move : IAsyncDisposable
 
     public string TargetAddress => Address(_servers.Target);
 
-    public static async Task<Move> CreateAsync(PublishingServers servers, SwitchoverEngine engine, string schema, string rows)
+    public static async Task<Move> CreateAsync(PublishingServers servers, SwitchoverEngine engine, string schema, string rows = "SELECT", string like = "")
     {
         var move = new Move(servers, $"move_{Guid.NewGuid():N}", engine);
-        await servers.Source.ExecuteAsync($"CREATE DATABASE {move._name}");
-        await servers.Target.ExecuteAsync($"CREATE DATABASE {move._name}");
+        await servers.Source.ExecuteAsync($"CREATE DATABASE {move._name} {like}");
+        await servers.Target.ExecuteAsync($"CREATE DATABASE {move._name} {like}");
 
         // Oids must not be the same on both sides by chance.
         await TwoDatabases.ExecuteAsync(move.Target, "CREATE TABLE in_between (id serial PRIMARY KEY, t text); DROP TABLE in_between");
@@ -62,6 +65,41 @@ internal sealed class Move : IAsyncDisposable
     }
 
     public SwitchoverConnection Open() => SwitchoverConnection.Open(Options.SourceUri, Options.TargetUri, new SwitchoverLimits { HelloWindow = TimeSpan.FromSeconds(0.4) });
+
+    /// <summary>The checks of the way there or back.</summary>
+    public async Task<Dictionary<string, PreflightCheck>> CheckAsync(bool rollback = false)
+    {
+        await using var switchover = Open();
+        return (await switchover.PlanAsync(Options, rollback, TestContext.Current.CancellationToken)).Checks.ToDictionary(c => c.Name);
+    }
+
+    /// <summary>Runs it; when the step <paramref name="before"/> is about to begin, <paramref name="meanwhile"/> is done first.</summary>
+    public async Task<OperationReport> RunAsync(bool rollback = false, string before = "", Func<Task>? meanwhile = null)
+    {
+        var token = TestContext.Current.CancellationToken;
+        await using var switchover = Open();
+        await (rollback ? Task.CompletedTask : switchover.DefineAsync(Options, token));
+        return await switchover.RunAsync(await switchover.PlanAsync(null, rollback, token), null, "test", "test@here", new Before(before, meanwhile), null, token);
+    }
+
+    public async Task<OperationReport> SucceedAsync(bool rollback = false, string before = "", Func<Task>? meanwhile = null)
+    {
+        var report = await RunAsync(rollback, before, meanwhile);
+        Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
+        return report;
+    }
+
+    public async Task ResetAsync()
+    {
+        await using var switchover = Open();
+        await switchover.ResetAsync(TestContext.Current.CancellationToken);
+    }
+
+    public Task OnSourceAsync(string sql) => TwoDatabases.ExecuteAsync(Source, sql);
+
+    public Task OnTargetAsync(string sql) => TwoDatabases.ExecuteAsync(Target, sql);
+
+    public Task<string> OfTargetAsync(string query) => TwoDatabases.ScalarAsync<string>(Target, $"SELECT ({query})::text");
 
     /// <summary>Fails when rows or sequences differ.</summary>
     public async Task AssertEqualAsync()
@@ -120,7 +158,22 @@ internal sealed class Move : IAsyncDisposable
         """);
 
     private static Task<string> SequencesAsync(string connectionString) => TwoDatabases.ScalarAsync<string>(
-        connectionString, "SELECT string_agg(format('%I.%I %s', schemaname, sequencename, last_value), ', ' ORDER BY schemaname, sequencename) FROM pg_sequences WHERE schemaname <> 'pgcluster_switchover'");
+        connectionString, "SELECT concat(string_agg(format('%I.%I %s', schemaname, sequencename, last_value), ', ' ORDER BY schemaname, sequencename)) FROM pg_sequences WHERE schemaname <> 'pgcluster_switchover'");
 
     private string Address(PostgresInstance server) => string.Create(CultureInfo.InvariantCulture, $"{PostgresInstance.FirstHost}:{server.Port}/{_name}");
+
+    private sealed class Before(string name, Func<Task>? action) : IOperationObserver
+    {
+        public void StepStarting(PlanStep step, StepPhase phase)
+        {
+            if (step.Name == name && phase == StepPhase.Run)
+            {
+                Task.Run(action!).GetAwaiter().GetResult();
+            }
+        }
+
+        public void StepFinished(StepReport step)
+        {
+        }
+    }
 }

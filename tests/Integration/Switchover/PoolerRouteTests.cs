@@ -176,6 +176,7 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
         var request = new FailoverRequest { Actor = "it" };
         var plan = await lab.Cluster.PlanFailoverAsync(request, Token);
         Assert.Contains(plan.Checks, c => c is { Name: "ClientsElsewhere", Status: CheckStatus.Warning });
+        Assert.Contains(await lab.Cluster.CheckAsync(Token), c => c is { Name: "ClientsElsewhere", Status: CheckStatus.Warning });
 
         var report = await lab.Cluster.RunFailoverAsync(plan, request, null, Token);
 

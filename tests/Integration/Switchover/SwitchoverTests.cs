@@ -5,7 +5,8 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Switchover;
 
 /// <summary>Whole runs, from the definition to the completion, between two servers.</summary>
-public sealed class SwitchoverTests(PublishingServers servers, ITestOutputHelper output) : IClassFixture<PublishingServers>
+[Collection<PublishingGroup>]
+public sealed class SwitchoverTests(PublishingServers servers, ITestOutputHelper output)
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 

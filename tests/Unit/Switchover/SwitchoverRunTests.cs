@@ -49,6 +49,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     [InlineData("drain", "unfence release cancel")]
     [InlineData("open", "close turnback unfence release cancel")]
     [InlineData("copy", "cancel")]
+    [InlineData("prepare", "release cancel")]
     public async Task A_step_that_fails_before_the_flip_is_taken_back_to_the_source(string call, string undone)
     {
         _fake.Fail(call, new PgClusterException(Reason.PostgresUnavailable, "gone"));

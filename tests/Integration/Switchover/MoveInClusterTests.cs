@@ -1,0 +1,79 @@
+using PgCluster.Client;
+using PgCluster.Engine.Store;
+using PgCluster.Engine.Switchover;
+using PgCluster.Engine.Topology;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Switchover;
+
+/// <summary>Clients that were moved to another database of their own cluster.</summary>
+[Trait("Run", "all")]
+public sealed class MoveInClusterTests(ClusterLab lab) : IClassFixture<ClusterLab>
+{
+    private const string Second = "Shop o'neil";
+
+    private static CancellationToken Token => ClusterLab.Token;
+
+    [Fact]
+    public async Task Clients_stay_with_their_database_through_failovers_a_second_move_and_its_way_back()
+    {
+        await lab.WaitUntilSoundAsync();
+        await SwitchoverServers.ExecuteAsync(await UriAsync("app"), $"CREATE DATABASE \"{Second}\"");
+        await SwitchoverServers.ExecuteAsync(await UriAsync("app"), "CREATE DATABASE third");
+        await SwitchoverServers.ExecuteAsync(await UriAsync("app"), "CREATE SCHEMA shop AUTHORIZATION app CREATE TABLE t (id serial PRIMARY KEY)");
+        await MoveAsync("app", Second);
+
+        // As the first release wrote it.
+        await lab.Store.CommitAsync([], [new StoreOperation.Put(StoreKeys.Redirect, (await RedirectAsync() with { Host = "127.0.0.1", InCluster = false }).ToJson())], Token);
+        await Poll.UntilAsync("the primary's agent has brought the redirect up to date", async () => (await RedirectAsync()).InCluster);
+        await FailOverAsync();
+        Assert.Equal($"{Second} 1", await WriteAsync());
+
+        await using (var first = await OpenAsync("app", Second))
+        {
+            await first.CompleteAsync(Token);
+        }
+
+        await MoveAsync(Second, "third");
+        await FailOverAsync();
+        Assert.Equal("third 2", await WriteAsync());
+
+        await MoveAsync(Second, "third", rollback: true);
+        Assert.Equal($"{Second} 3", await WriteAsync());
+    }
+
+    private Task<string> WriteAsync() => TwoDatabases.ScalarAsync<string>(
+        lab.ConnectionString("app"), "INSERT INTO shop.t DEFAULT VALUES RETURNING current_database() || ' ' || (SELECT count(*) + 1 FROM shop.t)");
+
+    private async Task<Redirect> RedirectAsync() => Redirect.FromJson((await lab.Store.GetAsync(StoreKeys.Redirect, Token))?.Value)!;
+
+    private async Task FailOverAsync()
+    {
+        var request = new FailoverRequest { Actor = "it" };
+        var report = await lab.Cluster.RunFailoverAsync(await lab.Cluster.PlanFailoverAsync(request, Token), request, null, Token);
+        Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
+        Assert.Contains(report.Steps, s => s.Name == "pause");
+        await lab.WaitUntilSoundAsync();
+    }
+
+    private async Task MoveAsync(string from, string to, bool rollback = false)
+    {
+        await using var switchover = await OpenAsync(from, to);
+        var options = new SwitchoverOptions { SourceUri = await UriAsync(from), TargetUri = await UriAsync(to), CopySchema = true, Schemas = ["shop"] };
+        await (rollback ? Task.CompletedTask : switchover.DefineAsync(options, Token));
+        var report = await switchover.RunAsync(await switchover.PlanAsync(null, rollback, Token), lab.Cluster, "test", "it", null, null, Token);
+        Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
+    }
+
+    private async Task<SwitchoverConnection> OpenAsync(string from, string to) =>
+        SwitchoverConnection.Open(await UriAsync(from), await UriAsync(to), new SwitchoverLimits { HelloWindow = TimeSpan.FromSeconds(0.4) });
+
+    /// <summary>By another name than the configuration has for the primary.</summary>
+    private async Task<string> UriAsync(string database)
+    {
+        var port = lab.PortOf(await lab.PrimaryAsync());
+        var server = new UriBuilder(lab.Info.Servers[0].Uri) { Host = "localhost", Port = port, Path = Uri.EscapeDataString(database) };
+        return server.Uri.AbsoluteUri;
+    }
+}

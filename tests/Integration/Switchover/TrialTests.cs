@@ -1,0 +1,82 @@
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Switchover;
+
+/// <summary>What would fail after the copy is refused before it, and each remedy works.</summary>
+[Collection<PublishingGroup>]
+[Trait("Run", "all")]
+public sealed class TrialTests(PublishingServers servers)
+{
+    [Fact]
+    public async Task Columns_and_expressions_that_replication_fails_on_are_named()
+    {
+        await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Logical, """
+            CREATE TYPE place AS (at point); CREATE DOMAIN word AS varchar(9) NOT NULL;
+            CREATE TABLE log (id int, doc json, places place[], fine jsonb, w word, twice int GENERATED ALWAYS AS (id * 2) STORED);
+            CREATE FUNCTION inner_one(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT $1';
+            CREATE FUNCTION outer_one(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN inner_one($1); END';
+            CREATE INDEX bound ON log (outer_one(id)); CREATE INDEX unbound ON log (inner_one(id)); INSERT INTO log (id, doc, w) VALUES (1, '{}', 'a');
+            """);
+
+        var checks = await move.CheckAsync();
+
+        Assert.Contains("2: public.log.doc (json), public.log.places (public.place[]):", checks["LogicalEquality"].Evidence, StringComparison.Ordinal);
+        Assert.Contains("1: index bound of public.log", checks["IndexExpressions"].Evidence, StringComparison.Ordinal);
+        Assert.Equal(CheckStatus.Failed, checks["LogicalExpressions"].Status);
+        Assert.Equal(PostgresInstance.Major >= 18, checks["LogicalGenerated"].Status == CheckStatus.Failed);
+        await move.OnSourceAsync("ALTER TABLE log ADD PRIMARY KEY (id); ALTER FUNCTION outer_one SET search_path = public");
+        await move.SucceedAsync(before: "copy", meanwhile: () => move.OnSourceAsync("UPDATE log SET id = 2"));
+        await move.AssertEqualAsync();
+    }
+
+    [Fact]
+    public async Task A_server_that_does_not_get_into_the_other_is_found_and_each_has_its_own_address_on_the_way_back()
+    {
+        await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Logical, "CREATE TABLE t (id int PRIMARY KEY)");
+        move.Options = move.Options with { SourceUriForTarget = move.Options.SourceUri, TargetUriForSource = SwitchoverServers.Uri(servers.Target, "missing") };
+        var checks = await move.CheckAsync();
+        Assert.Equal((CheckStatus.Passed, CheckStatus.Failed), (checks["LogicalRoute"].Status, checks["LogicalWayBackRoute"].Status));
+        Assert.Contains("\"missing\" does not exist", checks["LogicalWayBackRoute"].Evidence, StringComparison.Ordinal);
+        Assert.Equal(0, await move.FlowsAsync());
+
+        move.Options = move.Options with { TargetUriForSource = move.Options.TargetUri };
+        await move.SucceedAsync();
+        await move.SucceedAsync(rollback: true);
+
+        Assert.Contains($"port={servers.Source.Port}", await move.OfTargetAsync("SELECT subconninfo FROM pg_subscription"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_subscriber_who_is_no_superuser_needs_a_password_and_takes_it_from_the_file()
+    {
+        await using var own = await PublishingServers.StartAsync(Math.Max(17, PostgresInstance.Major), Math.Max(17, PostgresInstance.Major));
+        const string Table = "SET ROLE mover; CREATE TABLE t (id int PRIMARY KEY)";
+        const string Role = @"CREATE ROLE mover LOGIN REPLICATION PASSWORD 'a:b\c' IN ROLE pg_create_subscription";
+        await own.Source.ExecuteAsync(Role);
+        await own.Target.ExecuteAsync(Role);
+        await using var move = await Move.CreateAsync(own, SwitchoverEngine.Logical, Table, "INSERT INTO t VALUES (1)", "OWNER mover");
+        await move.OnTargetAsync(Table);
+        var rules = await TwoDatabases.ScalarAsync<string>(move.Source, "SHOW hba_file");
+        move.Options = move.Options with
+        {
+            SourceUri = $"{SwitchoverServers.Uri(own.Source, move.Name, "mover")}?passfile={rules}.pass", TargetUri = SwitchoverServers.Uri(own.Target, move.Name, "mover"),
+            CopySchema = false, WayBack = false,
+        };
+        var checks = await move.CheckAsync();
+        Assert.Contains("password is required", checks["LogicalRoute"].Evidence, StringComparison.Ordinal);
+        Assert.Equal(CheckStatus.Failed, checks["LogicalCopy"].Status);
+
+        var token = TestContext.Current.CancellationToken;
+        await File.WriteAllLinesAsync(rules + ".pass", ["a stray line"], token);
+        await File.WriteAllLinesAsync(rules, ["host all mover 127.0.0.0/8 scram-sha-256", .. await File.ReadAllLinesAsync(rules, token)], token);
+        await own.Source.ExecuteAsync("ALTER SYSTEM SET max_slot_wal_keep_size = '1GB'");
+        await own.Source.ExecuteAsync("SELECT pg_reload_conf()");
+        await Poll.UntilAsync("a password is missed", async () => (await move.CheckAsync())["SourceReachable"].Remedy.Contains("password", StringComparison.Ordinal));
+        await File.AppendAllLinesAsync(rules + ".pass", [@"*:*:*:mover:a\:b\\c"], token);
+        await own.Target.ExecuteAsync("GRANT SET ON PARAMETER session_replication_role TO mover");
+
+        Assert.Contains("max_slot_wal_keep_size = 1GB", (await move.CheckAsync())["LogicalSlotLimits"].Evidence, StringComparison.Ordinal);
+        await move.SucceedAsync();
+        await move.AssertEqualAsync();
+    }
+}
