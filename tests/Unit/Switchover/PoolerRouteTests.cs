@@ -115,7 +115,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
         {
             null => null,
             "Pending" => Wanted.ToJson(),
-            "elsewhere" => (active with { Port = 6000 }).ToJson(),
+            "elsewhere" => (active with { RunId = Guid.NewGuid(), Port = 6000 }).ToJson(),
             "another run's" => (active with { RunId = Guid.Empty }).ToJson(),
             _ => "{",
         };
