@@ -275,7 +275,7 @@ Describe 'Bad input to a switchover' -Tag Cluster {
         $failure = Get-RefusalOf $pair { New-PgSwitchover $old $new -Limit @{ LokTimeout = 1 } }
         Get-IdOf $failure | Should -Be 'InvalidArgument'
         "$failure" | Should -Match "'LokTimeout' is not one of LockTimeout,"
-        "$(Get-RefusalOf $pair { New-PgSwitchover $old $new -Limit @{ LockTimeout = 'soon' } })" | Should -Match 'number of seconds'
+        "$(Get-RefusalOf $pair { New-PgSwitchover $old $new -Limit @{ LockTimeout = 'soon' } })" | Should -Match 'takes a time such as'
         $failure = Get-RefusalOf $pair { New-PgSwitchover $old $new -Limit @{ HelloWindow = 0.1 } }
         Get-IdOf $failure | Should -Be 'InvalidConfiguration'
         "$failure" | Should -Match 'PollInterval .* must be less than HelloWindow'
