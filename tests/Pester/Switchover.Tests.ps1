@@ -76,6 +76,7 @@ Describe 'A switchover' -Tag Cluster {
         $status.TargetUri | Should -Be $new
         $status.SourcePointer | Should -Be 'Idle'
         $status.InCharge | Should -Match "/$($old.Split('/')[-1])$"
+        $status.Engine | Should -Be 'Changelog'
         $status.Options.Stop | Should -Be 'ReadOnly'
         $status.Options.Verify | Should -Be 'Full'
         ($status | Out-String) | Should -Match 'In charge'
@@ -98,6 +99,7 @@ Describe 'A switchover' -Tag Cluster {
         $steps = Get-PgSwitchover $old $new | Start-PgSwitchover -Limit $quick -WhatIf
         $steps | Should -BeOfType PgCluster.PlanStep
         $steps.Name | Should -Contain 'copy'
+        $steps.Name | Should -Contain 'analyze'
         $steps | Where-Object PointOfNoReturn | ForEach-Object Name | Should -Be 'flip'
         (Get-DatabaseDump $old), (Get-DatabaseDump $new) | Should -Be $before
     }
@@ -275,7 +277,7 @@ Describe 'Bad input to a switchover' -Tag Cluster {
         $failure = Get-RefusalOf $pair { New-PgSwitchover $old $new -Limit @{ LokTimeout = 1 } }
         Get-IdOf $failure | Should -Be 'InvalidArgument'
         "$failure" | Should -Match "'LokTimeout' is not one of LockTimeout,"
-        "$(Get-RefusalOf $pair { New-PgSwitchover $old $new -Limit @{ LockTimeout = 'soon' } })" | Should -Match 'number of seconds'
+        "$(Get-RefusalOf $pair { New-PgSwitchover $old $new -Limit @{ LockTimeout = 'soon' } })" | Should -Match 'takes a time such as'
         $failure = Get-RefusalOf $pair { New-PgSwitchover $old $new -Limit @{ HelloWindow = 0.1 } }
         Get-IdOf $failure | Should -Be 'InvalidConfiguration'
         "$failure" | Should -Match 'PollInterval .* must be less than HelloWindow'

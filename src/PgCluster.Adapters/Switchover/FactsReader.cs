@@ -38,7 +38,11 @@ public static class FactsReader
           EXISTS (SELECT FROM pg_locks l WHERE l.locktype = 'advisory' AND l.database = d.oid AND l.classid = 0 AND l.objid = 4370 AND l.objsubid = 1
             AND l.granted),
           EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = 'pgcluster_switchover'
-            AND c.relname = '{StateTable}')
+            AND c.relname = '{StateTable}'),
+          (SELECT count(*)::int FROM pg_subscription WHERE subenabled AND NOT (subdbid = d.oid AND subname LIKE 'pgcluster%')),
+          current_setting('max_locks_per_transaction')::int * (current_setting('max_connections')::int + current_setting('max_prepared_transactions')::int),
+          ARRAY (SELECT name || ' = ' || current_setting(name) FROM pg_settings
+            WHERE (name = 'max_slot_wal_keep_size' AND setting <> '-1') OR (name = 'idle_replication_slot_timeout' AND setting <> '0'))
         FROM pg_database d, pg_roles r WHERE d.datname = current_database() AND r.rolname = current_user
         """;
 
@@ -158,11 +162,11 @@ public static class FactsReader
                 sides[0] with { UriForOtherProblem = options.SourceUriForTarget is { } forTarget ? Parse(forTarget).Problem : "" },
                 sides[1] with { UriForOtherProblem = options.TargetUriForSource is { } forSource ? Parse(forSource).Problem : "" })
             {
-                DumpMajor = options.CopySchema && await SchemaTool.FindAsync(time, cancellationToken).ConfigureAwait(false) is { } tool ? tool.Major : null,
+                DumpMajor = options.CopySchema ? (await SchemaTool.FindAsync(sides[0].Major, sides[1].Major, time, cancellationToken).ConfigureAwait(false))?.Major : null,
             };
             return source is null || target is null || sides.Any(s => s.Problem != DatabaseProblem.None)
                 ? facts
-                : await TogetherAsync(source, target, facts, cancellationToken).ConfigureAwait(false);
+                : await TogetherAsync(source, target, facts, options, cancellationToken).ConfigureAwait(false);
         }
         finally
         {
@@ -222,22 +226,21 @@ public static class FactsReader
                 : DatabaseProblem.Unreachable,
             ProblemText = $"{text} ({state})",
         }
-        : facts with { Problem = DatabaseProblem.Unreachable, ProblemText = e.Message };
 
-    /// <summary>A pooler per transaction gives the first connection's idle backend to the second, and then another one to the first.</summary>
+        // Without a cause in the network it is the login that the driver gave up: no password, or not the protection that was asked for.
+        : facts with { Problem = e is NpgsqlException { InnerException: null } ? DatabaseProblem.Denied : DatabaseProblem.Unreachable, ProblemText = e.Message };
+
     private static async Task<DatabaseFacts> PathAsync(NpgsqlDataSource database, DatabaseFacts facts, CancellationToken cancellationToken)
     {
-        const string Pid = "SELECT pg_backend_pid()";
         var first = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var firstGuard = first.ConfigureAwait(false);
         var second = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var secondGuard = second.ConfigureAwait(false);
-        var before = await ScalarAsync<int>(first, Pid, cancellationToken).ConfigureAwait(false);
-        var transaction = await second.BeginTransactionAsync(cancellationToken).ConfigureAwait(false);
-        await using var transactionGuard = transaction.ConfigureAwait(false);
-        var other = await ScalarAsync<int>(second, Pid, cancellationToken).ConfigureAwait(false);
-        var changes = before == other || before != await ScalarAsync<int>(first, Pid, cancellationToken).ConfigureAwait(false);
-        return facts with { BackendChanges = changes, Relayed = first.ProcessID != before };
+        return facts with
+        {
+            BackendChanges = await SessionDefaults.ShareBackendsAsync(first, second, cancellationToken).ConfigureAwait(false),
+            Relayed = await SessionDefaults.IsRelayedAsync(first, cancellationToken).ConfigureAwait(false),
+        };
     }
 
     private static async Task<DatabaseFacts> ReadSideAsync(
@@ -272,6 +275,9 @@ public static class FactsReader
                 LargeObjects = row.GetInt64(18),
                 HiddenSessions = row.GetInt32(19),
                 RunLocked = row.GetBoolean(20),
+                UsedApplyWorkers = row.GetInt32(22),
+                MaxLocks = row.GetInt32(23),
+                SlotLimits = row.GetFieldValue<string[]>(24),
             };
         }).ConfigureAwait(false);
         if (facts.VersionNumber < 120000)
@@ -283,6 +289,7 @@ public static class FactsReader
             Name: row.GetString(0), Kind: row.GetString(1), Owned: row.GetBoolean(2), Trigger: row.GetBoolean(3), Read: row.GetBoolean(4),
             Write: row.GetBoolean(5), Hides: row.GetBoolean(6), Tablespace: row.GetString(7))).ConfigureAwait(false);
         var carried = relations.Where(r => r.Kind is "r" or "S").ToList();
+        var catalog = await CatalogReader.ReadAsync(database, options, cancellationToken).ConfigureAwait(false);
         return facts with
         {
             State = hasState
@@ -297,7 +304,9 @@ public static class FactsReader
             Roles = await NamesAsync("SELECT rolname::text FROM pg_roles ORDER BY 1").ConfigureAwait(false),
             UsedRoles = await NamesAsync(UsedRoles).ConfigureAwait(false),
             Schemas = await NamesAsync(SchemaNames).ConfigureAwait(false),
-            Catalog = await CatalogReader.ReadAsync(database, options, cancellationToken).ConfigureAwait(false),
+            Catalog = catalog,
+            Changes = hasState ? await SchemaOutline.SinceKeptAsync(connection, catalog.Outline, cancellationToken).ConfigureAwait(false) : null,
+            Settings = await DatabaseSettings.ReadAsync(database, cancellationToken).ConfigureAwait(false),
             NotOwned = [.. carried.Where(r => r.Kind == "r" && !r.Owned).Select(r => r.Name)],
             NoTrigger = [.. carried.Where(r => !r.Trigger).Select(r => r.Name)],
             NotReadable = [.. carried.Where(r => !r.Read).Select(r => r.Name)],
@@ -323,15 +332,21 @@ public static class FactsReader
             (await ListAsync(sql, row => (row.GetString(0), row.GetString(1))).ConfigureAwait(false)).ToDictionary(p => p.Item1, p => p.Item2);
     }
 
-    /// <summary>What only both together show: whether they are one, and whether the tables that will be filled are empty.</summary>
+    /// <summary>What only both together show: whether they are one, whether they reach each other, and whether the tables that will be filled are empty.</summary>
     private static async Task<SwitchoverFacts> TogetherAsync(
-        NpgsqlDataSource source, NpgsqlDataSource target, SwitchoverFacts facts, CancellationToken cancellationToken)
+        NpgsqlDataSource source, NpgsqlDataSource target, SwitchoverFacts facts, SwitchoverOptions options, CancellationToken cancellationToken)
     {
         var side = facts.Source;
         try
         {
             var holder = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
             await using var holderGuard = holder.ConfigureAwait(false);
+            var logical = options.Engine != SwitchoverEngine.Changelog;
+            var from = facts.Source.Catalog.Tables.Count == 0 ? facts.Source : await Trials.OfRowsAsync(holder, facts.Source, options, cancellationToken).ConfigureAwait(false);
+            if (logical && options.WayBack)
+            {
+                from = await Trials.OfSubscriptionAsync(holder, from, facts.Target, options.TargetUri, options.TargetUriForSource, cancellationToken).ConfigureAwait(false);
+            }
 
             // Of the transaction, not the session: it is let go with the backend that took it, whatever stands in between.
             var transaction = await holder.BeginTransactionAsync(cancellationToken).ConfigureAwait(false);
@@ -349,10 +364,14 @@ public static class FactsReader
                       AND l.locktype = 'advisory' AND l.objsubid = 1 AND (l.classid::bigint << 32 | l.objid::bigint) = {key})
                     """),
                 cancellationToken).ConfigureAwait(false);
+            var to = logical
+                ? await Trials.OfSubscriptionAsync(connection, facts.Target, from, options.SourceUri, options.SourceUriForTarget, cancellationToken).ConfigureAwait(false)
+                : facts.Target;
             return facts with
             {
                 SameDatabase = same,
-                Target = facts.Target with { NotEmpty = await NotEmptyAsync(connection, facts, cancellationToken).ConfigureAwait(false) },
+                Source = from,
+                Target = to with { NotEmpty = await NotEmptyAsync(connection, facts, cancellationToken).ConfigureAwait(false) },
             };
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or SocketException)
@@ -390,13 +409,13 @@ public static class FactsReader
     }
 
     /// <summary>Each statement in a transaction of its own, so that nothing it sets outlives it.</summary>
-    private static async Task<List<T>> ListAsync<T>(
+    internal static async Task<List<T>> ListAsync<T>(
         NpgsqlConnection connection, string sql, SwitchoverOptions? options, Func<NpgsqlDataReader, T> read, CancellationToken cancellationToken)
     {
         var transaction = await connection.BeginTransactionAsync(cancellationToken).ConfigureAwait(false);
         await using var transactionGuard = transaction.ConfigureAwait(false);
         await ScalarAsync<object>(
-            connection, Text($"SET LOCAL statement_timeout = '{StatementSeconds}s'; SET LOCAL search_path = pg_catalog"), cancellationToken)
+            connection, Text($"SET LOCAL statement_timeout = '{StatementSeconds}s'; SET LOCAL search_path = pg_catalog; SET LOCAL jit = off"), cancellationToken)
             .ConfigureAwait(false);
         var command = new NpgsqlCommand(sql, connection, transaction);
         await using var commandGuard = command.ConfigureAwait(false);

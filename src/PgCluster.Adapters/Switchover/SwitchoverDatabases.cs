@@ -32,6 +32,14 @@ public sealed class SwitchoverDatabases : IAsyncDisposable
     /// <summary>Connections to the target.</summary>
     public NpgsqlDataSource Target { get; }
 
+    /// <summary>Whether both are on one running server. A system identifier does not tell: a copy of a server has the same.</summary>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public Task<bool> AreOnOneServerAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Comparing the servers", async () =>
+    {
+        const string Server = "SELECT extract(epoch FROM pg_postmaster_start_time()) || ' ' || current_setting('port')";
+        return await Sql.ScalarAsync(Source, Server, cancellationToken).ConfigureAwait(false) == await Sql.ScalarAsync(Target, Server, cancellationToken).ConfigureAwait(false);
+    });
+
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
@@ -39,9 +47,22 @@ public sealed class SwitchoverDatabases : IAsyncDisposable
         await Target.DisposeAsync().ConfigureAwait(false);
     }
 
-    internal static NpgsqlDataSource Build(LibpqUri uri, string applicationName)
+    /// <summary>Settings with the password that libpq would find: the driver's own reader gives up at lines of the file that libpq passes over.</summary>
+    internal static NpgsqlConnectionStringBuilder SettingsOf(LibpqUri uri)
     {
         var settings = uri.ToConnectionString();
+        settings.Password = uri.FindPassword();
+        settings.Passfile = OperatingSystem.IsWindows() ? null : "/dev/null";
+        return settings;
+    }
+
+    /// <summary>Only the system's types are read, and the driver would ask for the others under the application's time limits.</summary>
+    internal static NpgsqlDataSourceBuilder Builder(string connectionString) =>
+        new NpgsqlDataSourceBuilder(connectionString).ConfigureTypeLoading(types => types.EnableTypeLoading(false));
+
+    internal static NpgsqlDataSource Build(LibpqUri uri, string applicationName)
+    {
+        var settings = SettingsOf(uri);
         settings.ApplicationName = applicationName;
         settings.Timeout = Math.Max(1, (int)(uri.ConnectTimeout ?? TimeSpan.FromSeconds(15)).TotalSeconds);
 
@@ -51,6 +72,10 @@ public sealed class SwitchoverDatabases : IAsyncDisposable
         settings.MaxPoolSize = 100;
         settings.ReadBufferSize = 1 << 16;
         settings.Enlist = false;
-        return NpgsqlDataSource.Create(settings);
+
+        // A reset would bring the application's defaults back.
+        settings.NoResetOnClose = true;
+        return Builder(settings.ConnectionString).UsePhysicalConnectionInitializer(
+            _ => throw new NotSupportedException("sessions of a switchover are opened asynchronously"), new SessionDefaults(settings.ConnectionString).ApplyAsync).Build();
     }
 }

@@ -22,9 +22,11 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
     private readonly Guid _runId;
     private readonly TimeProvider _time;
     private readonly SchemaTransfer _schema;
+    private readonly SchemaWatch _watch;
     private NpgsqlConnection? _session;
     private WriteFence? _fence;
     private string? _targetMessage;
+    private string? _targetDefinition;
 
     /// <summary>Opens nothing yet.</summary>
     /// <param name="databases">Source and target; in a rollback they have changed places.</param>
@@ -43,6 +45,7 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         _runId = runId;
         _time = time;
         _schema = new SchemaTransfer(databases, definition.Options, null, time);
+        _watch = new SchemaWatch(databases.Source, catalog.Outline, definition.Options, time);
     }
 
     private NpgsqlConnection Session => _session ?? throw new InvalidOperationException("the executor's lock is not held");
@@ -61,6 +64,16 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         await new SwitchoverGuards(_limits).HoldAsync(_session, SwitchoverGuard.Session, cancellationToken).ConfigureAwait(false);
         await SwitchoverObjects.MoveAsync(_session, SwitchoverPointer.Idle, SwitchoverPointer.InProgress, cancellationToken).ConfigureAwait(false);
         await SwitchoverObjects.DefineAsync(_session, _runId, _definition.ToJson(), cancellationToken).ConfigureAwait(false);
+        if (!_definition.Rollback)
+        {
+            if (await SchemaOutline.SinceKeptAsync(_session, _catalog.Outline, cancellationToken).ConfigureAwait(false) is { NeedsReset: true } changes)
+            {
+                throw changes.ToError();
+            }
+
+            await SchemaOutline.KeepAsync(_session, _runId, _catalog.Outline, cancellationToken).ConfigureAwait(false);
+        }
+
         return string.Create(CultureInfo.InvariantCulture, $"lock {_limits.ExecutorLock} held by backend {_session.ProcessID}");
     }
 
@@ -92,11 +105,24 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         }
         finally
         {
-            // Closed for good: a pooled one would keep the lock.
-            NpgsqlConnection.ClearPool(session);
+            // At once: a session that is closed lets go a moment later, and the next run may be there before.
+            await Sql.ExecuteAsync(session, "SELECT pg_advisory_unlock_all()", cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+            // Closed for good: a pooled one would keep the guard's time limits.
+            _databases.Source.Clear();
             await session.DisposeAsync().ConfigureAwait(false);
         }
     }
+
+    /// <inheritdoc/>
+    public Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken) =>
+        _watch.DuringAsync(token => SwitchoverSession.GuardAsync("A statement", () => run(token)), cancellationToken);
+
+    /// <inheritdoc/>
+    public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => DatabaseSettings.BringAsync(_databases, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task<string> AnalyzeAsync(CancellationToken cancellationToken) => TargetStatistics.GatherAsync(_databases, _catalog, Options, cancellationToken);
 
     /// <inheritdoc/>
     public async Task<string> BringSchemaAsync(CancellationToken cancellationToken)
@@ -183,11 +209,13 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         if (before?.Pointer == SwitchoverPointer.UseNextDb)
         {
             _targetMessage = RefusalFor(_databases.SourceUri.ToString());
+            _targetDefinition = before.Definition;
+            await NewTableRefusal.EndAsync(target, cancellationToken).ConfigureAwait(false);
             await WriteFence.OpenAsync(target, cancellationToken).ConfigureAwait(false);
             await SwitchoverObjects.MoveAsync(target, SwitchoverPointer.UseNextDb, SwitchoverPointer.Idle, cancellationToken).ConfigureAwait(false);
         }
 
-        await SwitchoverObjects.DefineAsync(target, _runId, _definition.ToJson(), cancellationToken).ConfigureAwait(false);
+        await SwitchoverObjects.DefineAsync(target, _runId, (_definition with { Arrived = true }).ToJson(), cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
         return _targetMessage is null ? "it takes writes" : "it takes writes again";
     }
@@ -203,8 +231,10 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         var target = await _databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = target.ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "BEGIN", cancellationToken).ConfigureAwait(false);
+        await NewTableRefusal.BeginAsync(target, Options, message, cancellationToken).ConfigureAwait(false);
         await WriteFence.CloseAsync(target, _catalog.Tables, message, cancellationToken).ConfigureAwait(false);
         await SwitchoverObjects.MoveAsync(target, SwitchoverPointer.Idle, SwitchoverPointer.UseNextDb, cancellationToken).ConfigureAwait(false);
+        await SwitchoverObjects.DefineAsync(target, _runId, _targetDefinition, cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
         return "it refuses writes again";
     }
@@ -215,7 +245,9 @@ public sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         var fence = Fence;
         try
         {
-            await fence.FlipAsync(_runId, RefusalFor(_databases.TargetUri.ToString()), cancellationToken).ConfigureAwait(false);
+            var message = RefusalFor(_databases.TargetUri.ToString());
+            await fence.UseAsync(source => NewTableRefusal.BeginAsync(source, Options, message, cancellationToken)).ConfigureAwait(false);
+            await fence.FlipAsync(_runId, message, source => _watch.RequireUnchangedAsync(source, cancellationToken), cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is NpgsqlException or OperationCanceledException or InvalidOperationException or TimeoutException)
         {
