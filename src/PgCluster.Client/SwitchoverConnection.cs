@@ -48,7 +48,7 @@ public sealed class SwitchoverConnection : IAsyncDisposable
         limits.Validate();
         Check(nameof(SwitchoverOptions.SourceUri), sourceUri);
         Check(nameof(SwitchoverOptions.TargetUri), targetUri);
-        return new SwitchoverConnection(sourceUri, targetUri, limits, time ?? TimeProvider.System);
+        return new SwitchoverConnection(ShownUris.AsGiven(sourceUri), ShownUris.AsGiven(targetUri), limits, time ?? TimeProvider.System);
     }
 
     /// <summary>The database the application came from, as host:port/database.</summary>
@@ -258,8 +258,8 @@ public sealed class SwitchoverConnection : IAsyncDisposable
         var wayBack = await ReadFlowAsync(source, target, definition, cancellationToken).ConfigureAwait(false);
         return new SwitchoverStatus
         {
-            SourceUri = _databases.SourceUri.ToUri(),
-            TargetUri = _databases.TargetUri.ToUri(),
+            SourceUri = ShownUris.Show(_sourceUri),
+            TargetUri = ShownUris.Show(_targetUri),
             State = view.State,
             SourcePointer = source.Pointer,
             TargetPointer = target.Pointer,

@@ -5,8 +5,7 @@ BeforeAll {
     Import-Module (Get-PackedModule)
     $name = "switch$PID"
     $playground = New-PgPlayground $name -Nodes 1
-    $server = $playground.Servers[0].Uri -replace '/[^/]*$' -replace ':\w+@', '@'
-    $env:PGPASSFILE = $playground.PasswordFile
+    $server = $playground.Servers[0].Uri -replace '/[^/]*$'
 
     # The same for all that take part; shorter than the default, because no node of an application has to answer.
     $quick = @{ HelloWindow = 0.5 }
@@ -62,7 +61,6 @@ BeforeAll {
 }
 
 AfterAll {
-    $env:PGPASSFILE = $null
     if ($name) { Remove-PgPlayground $name -Confirm:$false -ErrorAction Ignore }
 }
 
@@ -72,8 +70,8 @@ Describe 'A switchover' -Tag Cluster {
     It 'is prepared' {
         $status = New-PgSwitchover $old $new -Engine Changelog -Stop ReadOnly -Verify Full -Limit $quick
         $status | Should -BeOfType PgCluster.SwitchoverStatus
-        $status.SourceUri | Should -Be $old
-        $status.TargetUri | Should -Be $new
+        $status.SourceUri | Should -Be ($old -replace ':\w+@', '@')
+        $status.TargetUri | Should -Be ($new -replace ':\w+@', '@')
         $status.SourcePointer | Should -Be 'Idle'
         $status.InCharge | Should -Match "/$($old.Split('/')[-1])$"
         $status.Engine | Should -Be 'Changelog'
