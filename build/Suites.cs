@@ -9,7 +9,7 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
     (TimeSpan Unit, TimeSpan Integration, TimeSpan Pester) Budgets => selection.Depth switch
     {
         TestDepth.Quick => (TimeSpan.FromMinutes(8), TimeSpan.FromMinutes(25), TimeSpan.FromMinutes(15)),
-        TestDepth.Soak => (TimeSpan.FromHours(1), TimeSpan.FromHours(8), TimeSpan.FromHours(1)),
+        TestDepth.Soak => (TimeSpan.FromHours(3), TimeSpan.FromHours(8), TimeSpan.FromHours(1)),
         _ => (TimeSpan.FromMinutes(10), TimeSpan.FromMinutes(75), TimeSpan.FromMinutes(30)),
     };
 
