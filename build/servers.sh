@@ -35,7 +35,7 @@ make_root() {
     printf 'making %s\n' "$root" >&2
     rm -rf "$root.new"
     mkdir -p "$kept"
-    debootstrap --variant=minbase "$release" "$root.new" http://deb.debian.org/debian
+    debootstrap --variant=minbase "$release" "$root.new"
     printf '#!/bin/sh\nexit 101\n' >"$root.new/usr/sbin/policy-rc.d"
     chmod 755 "$root.new/usr/sbin/policy-rc.d"
     mkdir -p "$root.new/etc/postgresql-common"
