@@ -24,6 +24,8 @@ internal sealed record CopyPlace(string Location, string Link, bool Stays = true
     /// <summary>What was replaced, until the new server runs.</summary>
     internal string Old => Path.Combine(Work, "old");
 
+    internal bool IsEmpty => !Directory.Exists(Location) || !(MountPoints.Contains(Location) ? Content(Location) : Directory.EnumerateFileSystemEntries(Location)).Any();
+
     internal bool IsTablespace => Link.StartsWith(Tablespaces, StringComparison.Ordinal);
 
     internal static CopyPlace OfData(string dataDirectory)
@@ -49,7 +51,7 @@ internal sealed record CopyPlace(string Location, string Link, bool Stays = true
     }
 
     /// <summary>The names in a directory, without what is the file system's or a copy's own.</summary>
-    internal static IEnumerable<string> Content(string directory) => new DirectoryInfo(directory).EnumerateFileSystemInfos()
+    private static IEnumerable<string> Content(string directory) => new DirectoryInfo(directory).EnumerateFileSystemInfos()
         .Where(entry => entry.Name != LostAndFound && !entry.Name.StartsWith(Inside, StringComparison.Ordinal) && !(entry.Name == Wal && MountPoints.Contains(entry.FullName)))
         .Select(entry => entry.Name);
 

@@ -576,7 +576,7 @@ public sealed partial class LocalPostgresServer : IPostgresServer
         try
         {
             return Swap().IsCutShort ? status with { Data = DataDirectoryState.Empty, Evidence = "a new copy was being put in place when its agent ended, and has to be made again" }
-                : !Directory.Exists(_options.DataDirectory) || !CopyPlace.Content(_options.DataDirectory).Any()
+                : CopyPlace.OfData(_options.DataDirectory).IsEmpty
                 ? status with { Data = DataDirectoryState.Empty, Evidence = $"there is no server yet: the data directory {_options.DataDirectory} is {(Directory.Exists(_options.DataDirectory) ? "empty" : "missing")}" }
                 : File.Exists(InData(Path.Combine("global", "pg_control"))) ? status
                 : status with { Data = DataDirectoryState.Other, Evidence = $"the data directory {_options.DataDirectory} is not empty, and what is in it is no database cluster" };
