@@ -133,9 +133,10 @@ public sealed class ListenerHoldTests : IAsyncDisposable
             await client.ConnectAsync(options.Host, options.Port, Token);
             return false;
         }
-        catch (SocketException e) when (e.SocketErrorCode == SocketError.ConnectionRefused)
+        catch (SocketException e) when (e.SocketErrorCode is SocketError.ConnectionRefused or SocketError.ConnectionReset)
         {
-            return true;
+            // Reset is what a connection gets that came while the socket was being closed.
+            return e.SocketErrorCode == SocketError.ConnectionRefused;
         }
     }
 }

@@ -148,7 +148,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
         var broken = _lab.Reopen("pg02", options => options with { BinDirectory = WithScript("pg_basebackup", "REAL \"$@\"; exit 1") });
         if (diedBetweenRenames)
         {
-            Directory.CreateDirectory(data + ".pgcluster-clone");
+            PrivateDirectory.Create(data + ".pgcluster-clone", PostgresLab.Account);
             Directory.Move(data, data + ".pgcluster-clone/old");
         }
 
