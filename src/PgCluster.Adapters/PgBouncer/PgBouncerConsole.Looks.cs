@@ -85,8 +85,9 @@ public sealed partial class PgBouncerConsole
         }
         catch (IOException exception)
         {
-            // It listens no more, and what was connected before still is, or was until we let go of it.
-            _isEnding = exception.InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused }
+            // It listens no more, and what was connected before still is, or was until we let go of it. Before 1.25 it takes its socket's file away too.
+            var error = (exception.InnerException as SocketException)?.SocketErrorCode;
+            _isEnding = (error == SocketError.ConnectionRefused || (error == SocketError.AddressNotAvailable && _address.IsSocket && ConsoleState.WaitsForClients(_version)))
                 && (_isEnding || _wasLetGo || _kept is { IsOpen: true } || _ready is { AreOpen: true });
             throw;
         }
