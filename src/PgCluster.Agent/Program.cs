@@ -52,6 +52,12 @@ try
         throw new PgClusterException(Reason.InvalidArgument, $"'{parsed.CommandResult.Command.Name}' has no option {unknown.Value}: --help lists those that it has.");
     }
 
+    if (DaemonCommand.Is(parsed.CommandResult.Command))
+    {
+        // A daemon hears signals itself. The parser would end it two seconds after the first, in the middle of its handover or drain.
+        configuration.ProcessTerminationTimeout = null;
+    }
+
     var code = await parsed.InvokeAsync(configuration).ConfigureAwait(false);
     return parsed.Action is ParseErrorAction ? ExitCodes.Usage : code;
 }

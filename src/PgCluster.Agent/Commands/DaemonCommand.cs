@@ -38,6 +38,8 @@ internal static partial class DaemonCommand
         return command;
     }
 
+    public static bool Is(Command command) => command.Options.Contains(Rehearses);
+
     private static void Warn(ClusterConfig config)
     {
         var warnings = AccessCheckup.Run(config, SecretFile.FindOpen(config)).Where(check => check.Status != CheckStatus.Passed).ToList();

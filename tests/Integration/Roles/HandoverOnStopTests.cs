@@ -1,4 +1,6 @@
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Store;
+using PgCluster.Engine.Topology;
 using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Roles;
@@ -18,7 +20,13 @@ public sealed class HandoverOnStopTests(HandoverOnStopLab lab) : IClassFixture<H
         var agent = lab.Process($"agent-{primary}");
         var postmaster = lab.Postmaster(primary);
 
-        Assert.True(agent.Signal(UnixSignal.Terminate));
+        // It waits for another operation, and for longer than the two seconds that other commands have after a signal.
+        await using (await lab.Store.AcquireLockAsync(new StoreKeys(lab.Config.Etcd.PrimaryKey).Lock, new LockHolder("me@here", "a test"), TimeSpan.FromMinutes(1), TimeSpan.FromSeconds(20), Token))
+        {
+            Assert.True(agent.Signal(UnixSignal.Terminate));
+            await Task.Delay(TimeSpan.FromSeconds(4), Token);
+        }
+
         await agent.WaitForExitAsync(TimeProvider.System, Token).WaitAsync(TimeSpan.FromMinutes(3), Token);
 
         var next = await lab.PrimaryAsync();
