@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using System.Text.Json.Serialization;
 using Microsoft.Win32.SafeHandles;
 using PgCluster.Handoff.Linux;
 
@@ -157,4 +158,27 @@ public sealed class DescriptorStore
             return (address, CopyFor(socket, socket.SafeHandle), socket);
         });
     }
+}
+
+/// <summary>A descriptor as it is listed.</summary>
+/// <param name="Id">What it is registered under.</param>
+/// <param name="Kind">What it is.</param>
+/// <param name="Address">Where a listener listens or a connection leads to, for people to read; empty for a file.</param>
+public sealed record DescriptorInfo(string Id, DescriptorKind Kind, string Address);
+
+/// <summary>What a descriptor is.</summary>
+[JsonConverter(typeof(JsonStringEnumConverter<DescriptorKind>))]
+public enum DescriptorKind
+{
+    /// <summary>A socket that listens.</summary>
+    [JsonStringEnumMemberName("listener")]
+    Listener,
+
+    /// <summary>A connected socket.</summary>
+    [JsonStringEnumMemberName("connection")]
+    Connection,
+
+    /// <summary>A file, pipe or device.</summary>
+    [JsonStringEnumMemberName("file")]
+    File,
 }

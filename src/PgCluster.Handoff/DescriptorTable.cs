@@ -172,3 +172,29 @@ internal sealed class DescriptorTable : IDisposable
         return entry;
     }
 }
+
+/// <summary>A descriptor that a store keeps for the next process.</summary>
+/// <param name="Info">What it is.</param>
+/// <param name="Copy">The store's own copy, closed with the store and never used by the application.</param>
+/// <param name="IsInherited">True when it came from the process before.</param>
+internal sealed record StoredDescriptor(DescriptorInfo Info, SafeHandle Copy, bool IsInherited)
+{
+    /// <summary>True once the application has asked for it, or has registered it.</summary>
+    public bool IsUsed { get; set; } = !IsInherited;
+}
+
+/// <summary>What a <see cref="DescriptorStore"/> lets happen. What is registered is found in any case.</summary>
+internal enum StoreLock
+{
+    /// <summary>Everything.</summary>
+    Open,
+
+    /// <summary>A successor takes the descriptors over: nothing is registered and nothing removed.</summary>
+    InProgress,
+
+    /// <summary>A successor has them: what is registered can be removed.</summary>
+    Completed,
+
+    /// <summary>The process takes no more part: what is registered can be removed.</summary>
+    Stopped,
+}

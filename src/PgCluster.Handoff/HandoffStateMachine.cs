@@ -30,3 +30,47 @@ public static class HandoffStateMachine
 
     private static HandoffTransition To(HandoffState state) => new(state, Accepted: true, Completes: false);
 }
+
+/// <summary>What a process is in the handoff.</summary>
+public enum HandoffState
+{
+    /// <summary>Started, but not the owner: there was none, or it has taken over descriptors and is not ready yet.</summary>
+    CheckingOwner,
+
+    /// <summary>It owns the descriptors, and gives them to whoever asks.</summary>
+    Owner,
+
+    /// <summary>It is still the owner, while a successor takes over.</summary>
+    Transferring,
+
+    /// <summary>A successor has taken over: what is left is to finish the work at hand and to end.</summary>
+    Draining,
+
+    /// <summary>It was stopped, or its takeover failed.</summary>
+    Stopped,
+}
+
+/// <summary>What can happen to a process in the handoff.</summary>
+public enum HandoffEvent
+{
+    /// <summary>Another process asks to take over.</summary>
+    Request,
+
+    /// <summary>This process says that it is ready to be the owner.</summary>
+    Ready,
+
+    /// <summary>The successor has said the last word that makes it the owner.</summary>
+    TransferSucceeded,
+
+    /// <summary>The successor died, refused, was too slow, or could not be served.</summary>
+    TransferFailed,
+
+    /// <summary>This process is to take no more part.</summary>
+    Stop,
+}
+
+/// <summary>What an event does to a process.</summary>
+/// <param name="State">Its state from here on.</param>
+/// <param name="Accepted">False when nothing comes of the event: a request is refused, a <see cref="HandoffEvent.Ready"/> is an error, the end of a transfer comes too late.</param>
+/// <param name="Completes">True when its part ends here, which is signalled once in a process's life.</param>
+public readonly record struct HandoffTransition(HandoffState State, bool Accepted, bool Completes);

@@ -81,3 +81,66 @@ public sealed record ClusterNode
     /// <summary>What the state was concluded from, in words.</summary>
     public string Evidence { get; init; } = "";
 }
+
+/// <summary>What a PostgreSQL server is in its cluster.</summary>
+public enum NodeRole
+{
+    /// <summary>Not known: the server or its agent does not answer.</summary>
+    Unknown = 0,
+
+    /// <summary>Takes writes: not in recovery.</summary>
+    Primary,
+
+    /// <summary>In recovery: replays what the primary wrote.</summary>
+    Standby,
+}
+
+/// <summary>The condition of a node as far as this observer can tell.</summary>
+public enum NodeState
+{
+    /// <summary>Nothing is known.</summary>
+    Unknown = 0,
+
+    /// <summary>Accepts connections and, as a standby, streams.</summary>
+    Running,
+
+    /// <summary>Starting up or shutting down: refuses connections for now.</summary>
+    Starting,
+
+    /// <summary>A standby that accepts connections but does not stream.</summary>
+    NotStreaming,
+
+    /// <summary>The server is not running and was shut down cleanly.</summary>
+    Stopped,
+
+    /// <summary>The server is not running and was not shut down cleanly.</summary>
+    Crashed,
+
+    /// <summary>The node's history has left the cluster's: it cannot follow without repair.</summary>
+    NeedsRepair,
+
+    /// <summary>The node's agent does not answer.</summary>
+    Unreachable,
+
+    /// <summary>The node's server belongs to another cluster: its agent leaves it alone.</summary>
+    Foreign,
+}
+
+/// <summary>How a standby takes part in synchronous replication: pg_stat_replication.sync_state of the primary.</summary>
+public enum SyncState
+{
+    /// <summary>Not streaming from the primary, or the primary itself.</summary>
+    None = 0,
+
+    /// <summary>Asynchronous: commits do not wait for it.</summary>
+    Async,
+
+    /// <summary>Asynchronous now, synchronous when one before it in the list leaves.</summary>
+    Potential,
+
+    /// <summary>Synchronous: commits wait for it.</summary>
+    Sync,
+
+    /// <summary>A candidate of a quorum (ANY k): commits wait for k of these.</summary>
+    Quorum,
+}

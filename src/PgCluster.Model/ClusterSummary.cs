@@ -54,3 +54,48 @@ public sealed record ClusterSummary
     /// <summary>The file this cluster was opened from; null when none.</summary>
     public string? ConfigFile { get; init; }
 }
+
+/// <summary>What holds a cluster together.</summary>
+public enum ClusterManager
+{
+    /// <summary>The agents themselves elect and promote, through an etcd lease.</summary>
+    Native = 0,
+
+    /// <summary>Pacemaker decides; the agents report and ask.</summary>
+    Pacemaker,
+}
+
+/// <summary>What commits wait for, and what gives way when there are too few standbys.</summary>
+public enum SynchronousMode
+{
+    /// <summary>synchronous_standby_names is the operator's: it is recorded and never changed.</summary>
+    Manual = 0,
+
+    /// <summary>Commits wait for nobody.</summary>
+    Performance,
+
+    /// <summary>Commits wait for as many standbys as asked for while there are that many, then for fewer, then for none.</summary>
+    Availability,
+
+    /// <summary>Commits wait for as many standbys as asked for, however long that takes.</summary>
+    Protection,
+}
+
+/// <summary>A time in which the agents replace nobody by themselves. It ends by itself.</summary>
+public sealed record ClusterSuspension
+{
+    /// <summary>The cluster's name.</summary>
+    public required string Cluster { get; init; }
+
+    /// <summary>user@host of who asked for it.</summary>
+    public required string Owner { get; init; }
+
+    /// <summary>Why.</summary>
+    public string Why { get; init; } = "";
+
+    /// <summary>Since when, by the owner's clock.</summary>
+    public required DateTimeOffset Since { get; init; }
+
+    /// <summary>Until when, by the owner's clock; etcd ends it by its own, or else an agent a minute later.</summary>
+    public required DateTimeOffset Until { get; init; }
+}

@@ -39,3 +39,25 @@ public sealed record OperationPlan
     /// <summary>Sessions that would keep a pooler from pausing.</summary>
     public IReadOnlyList<PauseBlocker> Blockers { get; init => field = Indexable.Of(value); } = [];
 }
+
+/// <summary>One step of a plan.</summary>
+/// <param name="Number">Place in the plan, from 1.</param>
+/// <param name="Name">Stable name, without blanks.</param>
+/// <param name="Description">What it does, to whom.</param>
+/// <param name="Node">The node or pooler it touches; several are joined by commas; empty when it is the cluster.</param>
+/// <param name="BudgetSeconds">How long it may take.</param>
+/// <param name="Undo">What undoes it; empty when nothing has to be.</param>
+/// <param name="PointOfNoReturn">True when nothing after this step is undone: the run goes on to the end.</param>
+public sealed record PlanStep(
+    int Number, string Name, string Description, string Node, double BudgetSeconds, string Undo = "", bool PointOfNoReturn = false);
+
+/// <summary>Whether a node may become the primary, and why not.</summary>
+/// <param name="Node">The node's name.</param>
+/// <param name="Eligible">True when it may be promoted.</param>
+/// <param name="Rank">1 for the best; 0 when not eligible.</param>
+/// <param name="Reasons">Each reason against it, or what put it at its rank.</param>
+public sealed record CandidateVerdict(string Node, bool Eligible, int Rank, IReadOnlyList<string> Reasons)
+{
+    /// <summary>Each reason against it, or what put it at its rank.</summary>
+    public IReadOnlyList<string> Reasons { get; init => field = Indexable.Of(value); } = Indexable.Of(Reasons);
+}

@@ -63,3 +63,50 @@ public sealed record OperationReport
     /// <summary>Reason of <see cref="Error"/>; null when nothing went wrong.</summary>
     public Reason? ErrorReason { get; init; }
 }
+
+/// <summary>How an operation ended.</summary>
+public enum OperationOutcome
+{
+    /// <summary>Every step was done.</summary>
+    Succeeded = 0,
+
+    /// <summary>A step failed and everything done before was undone.</summary>
+    RolledBack,
+
+    /// <summary>A step failed and something could not be undone, or the change stands incomplete: a person has to look.</summary>
+    NeedsOperator,
+}
+
+/// <summary>How one step went.</summary>
+/// <param name="Name">The plan step's name.</param>
+/// <param name="Phase">The step, its undo, or what it gives back at the end.</param>
+/// <param name="Node">The node or pooler it touched.</param>
+/// <param name="StartedSeconds">Seconds after the operation began.</param>
+/// <param name="ElapsedSeconds">Seconds it took.</param>
+/// <param name="Succeeded">True when it did what it should.</param>
+/// <param name="Detail">What it saw or did, with numbers; the error when it failed.</param>
+public sealed record StepReport(
+    string Name, StepPhase Phase, string Node, double StartedSeconds, double ElapsedSeconds, bool Succeeded, string Detail = "");
+
+/// <summary>What a line of a report did with its step.</summary>
+public enum StepPhase
+{
+    /// <summary>The step itself.</summary>
+    Run = 0,
+
+    /// <summary>The undo of a step.</summary>
+    Undo,
+
+    /// <summary>What a step took and gives back at the end in any case: the lock.</summary>
+    Release,
+}
+
+/// <summary>Is told how an operation goes. Must not throw and must not wait.</summary>
+public interface IOperationObserver
+{
+    /// <summary>A step or the undo of one begins.</summary>
+    void StepStarting(PlanStep step, StepPhase phase);
+
+    /// <summary>A step or the undo of one is over.</summary>
+    void StepFinished(StepReport step);
+}

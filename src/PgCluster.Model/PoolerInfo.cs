@@ -66,3 +66,76 @@ public sealed record PoolerInfo
     /// <summary>What the state was concluded from, in words.</summary>
     public string Evidence { get; init; } = "";
 }
+
+/// <summary>Whether a pooler lets its clients through.</summary>
+public enum PoolerState
+{
+    /// <summary>The pooler or its keeper does not answer.</summary>
+    Unreachable = 0,
+
+    /// <summary>Clients are served.</summary>
+    Active,
+
+    /// <summary>A pause was asked for and waits for transactions to end; new queries queue already.</summary>
+    Pausing,
+
+    /// <summary>Clients wait.</summary>
+    Paused,
+}
+
+/// <summary>What a PgBouncer's own configuration says (SHOW CONFIG), as far as its clients depend on it while it is paused or its server is gone. Null is unknown.</summary>
+public sealed record PoolerSettings
+{
+    /// <summary>query_wait_timeout, in seconds: how long a client may wait for a server, a pause included, before it is disconnected; 0 for as long as it takes.</summary>
+    public double? QueryWaitTimeoutSeconds { get; init; }
+
+    /// <summary>query_timeout, in seconds: how long a query may take, its wait in a pause included; 0 for as long as it takes.</summary>
+    public double? QueryTimeoutSeconds { get; init; }
+
+    /// <summary>transaction_timeout, in seconds: how long a transaction may take, its wait in a pause included; 0 for as long as it takes. PgBouncer before 1.25 has none.</summary>
+    public double? TransactionTimeoutSeconds { get; init; }
+
+    /// <summary>server_login_retry, in seconds: how long nobody tries again after a server could not be reached.</summary>
+    public double? ServerLoginRetrySeconds { get; init; }
+
+    /// <summary>tcp_user_timeout, in milliseconds: how long what was sent to a server may stay without an answer of its host; 0 for as long as the system waits.</summary>
+    public double? TcpUserTimeoutMilliseconds { get; init; }
+}
+
+/// <summary>A pause that a pooler was in, or is.</summary>
+public sealed record PoolerPause
+{
+    /// <summary>Id of its lease.</summary>
+    public required string Id { get; init; }
+
+    /// <summary>Who asked for it, in words.</summary>
+    public string Holder { get; init; } = "";
+
+    /// <summary>Since when clients wait, by the keeper's clock.</summary>
+    public required DateTimeOffset Since { get; init; }
+
+    /// <summary>Since when they are served again; null while they wait.</summary>
+    public DateTimeOffset? Until { get; init; }
+
+    /// <summary>What ended it, in words; empty while it lasts.</summary>
+    public string EndedBy { get; init; } = "";
+}
+
+/// <summary>A pause that ends by itself. Its id is the token: only who has it may end it early.</summary>
+public sealed record PauseLease
+{
+    /// <summary>The token.</summary>
+    public required string Id { get; init; }
+
+    /// <summary>The pooler it holds.</summary>
+    public required string Pooler { get; init; }
+
+    /// <summary>Who asked, in words.</summary>
+    public string Holder { get; init; } = "";
+
+    /// <summary>When the pause was asked for, by the keeper's clock.</summary>
+    public required DateTimeOffset CreatedAt { get; init; }
+
+    /// <summary>When the keeper resumes whatever happens, by its clock.</summary>
+    public required DateTimeOffset ExpiresAt { get; init; }
+}

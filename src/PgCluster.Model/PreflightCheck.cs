@@ -11,3 +11,16 @@ public sealed record PreflightCheck(string Name, CheckStatus Status, string Evid
     /// <summary>The check whose evidence is what Pacemaker says that it would do (crm_simulate).</summary>
     public const string PacemakerWouldDo = "PacemakerWouldDo";
 }
+
+/// <summary>How a check ended.</summary>
+public enum CheckStatus
+{
+    /// <summary>As it should be.</summary>
+    Passed = 0,
+
+    /// <summary>Goes on, but a person should know.</summary>
+    Warning,
+
+    /// <summary>Says no.</summary>
+    Failed,
+}

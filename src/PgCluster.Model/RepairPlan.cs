@@ -51,3 +51,38 @@ public sealed record RepairPlan
     /// <summary>Its checks and steps; it has steps exactly when it may run.</summary>
     public required OperationPlan Operation { get; init; }
 }
+
+/// <summary>How a node is to become a standby again.</summary>
+public enum RepairMethod
+{
+    /// <summary>The least that helps: follow, else rewind, else a new copy.</summary>
+    Auto = 0,
+
+    /// <summary>It only follows: refused when WAL of its own is in the way.</summary>
+    Follow,
+
+    /// <summary>pg_rewind takes back what only this node has; no new copy when that does not help.</summary>
+    Rewind,
+
+    /// <summary>A new base backup takes the place of its data directory, whatever is there.</summary>
+    Clone,
+}
+
+/// <summary>What was asked of a repair.</summary>
+public sealed record RepairRequest
+{
+    /// <summary>The node to bring back.</summary>
+    public required string Node { get; init; }
+
+    /// <summary>How.</summary>
+    public RepairMethod Method { get; init; }
+
+    /// <summary>Keep what is discarded beside the data directory.</summary>
+    public bool KeepCopy { get; init; }
+
+    /// <summary>Why, for the history.</summary>
+    public string Why { get; init; } = "";
+
+    /// <summary>user@host of who asks.</summary>
+    public string Actor { get; init; } = "";
+}

@@ -30,3 +30,16 @@ public sealed record RoleMember
     /// <summary>True when it has been taken out of service to give its role away: it is to be a spare.</summary>
     public bool HandsOver { get; init; }
 }
+
+/// <summary>What a member does for its cluster.</summary>
+public enum MemberRole
+{
+    /// <summary>Registered, and nothing is asked of it.</summary>
+    Spare = 0,
+
+    /// <summary>Streams, and no commit waits for it.</summary>
+    StandBy,
+
+    /// <summary>The primary, or one of the standbys that commits may wait for.</summary>
+    Voter,
+}

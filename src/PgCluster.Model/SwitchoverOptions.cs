@@ -45,3 +45,42 @@ public sealed record SwitchoverOptions
     /// <summary>Keep the source following the target after the flip, so that there is a way back until the switchover is completed.</summary>
     public bool WayBack { get; init; } = true;
 }
+
+/// <summary>How a switchover carries data from the source to the target.</summary>
+public enum SwitchoverEngine
+{
+    /// <summary>Logical where the servers and rights allow it, otherwise the change log.</summary>
+    Auto = 0,
+
+    /// <summary>PostgreSQL's own publication and subscription.</summary>
+    Logical,
+
+    /// <summary>Triggers that log the keys of changed rows, and syncs that bring those rows over: for servers without logical replication.</summary>
+    Changelog,
+}
+
+/// <summary>How clients are held back while the last changes are carried over. In each of them the tables are locked against writes as well.</summary>
+public enum SwitchoverStop
+{
+    /// <summary>The cluster's poolers are paused and afterwards lead to the target: applications notice nothing.</summary>
+    Pooler = 0,
+
+    /// <summary>Applications with the gate of PgCluster.Switchover wait at their next checkout and then open connections to the target.</summary>
+    Gate,
+
+    /// <summary>Nobody is held back: writers wait for the locks, and after the flip the source refuses writes of every role.</summary>
+    ReadOnly,
+}
+
+/// <summary>How much of the copy is compared with the source before the flip is allowed.</summary>
+public enum SwitchoverVerify
+{
+    /// <summary>Nothing.</summary>
+    None = 0,
+
+    /// <summary>Row counts of every table, and checksums of about one row in a hundred.</summary>
+    Sample,
+
+    /// <summary>Row counts and checksums of every row.</summary>
+    Full,
+}

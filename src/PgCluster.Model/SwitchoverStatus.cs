@@ -57,3 +57,54 @@ public sealed record SwitchoverStatus
     /// <summary>What New-PgSwitchover was told; the URIs without passwords.</summary>
     public required SwitchoverOptions Options { get; init; }
 }
+
+/// <summary>Where a switchover stands, as one participant sees it from the message log.</summary>
+public enum SwitchoverState
+{
+    /// <summary>Not agreed on: nobody heard of a reset yet, or a run was cancelled. Needs a reset.</summary>
+    Unknown = 0,
+
+    /// <summary>The participants are being counted anew.</summary>
+    Resetting,
+
+    /// <summary>Ready to be executed.</summary>
+    Idle,
+
+    /// <summary>The leader copies while the application works on.</summary>
+    Syncing,
+
+    /// <summary>The participants pause their application.</summary>
+    Pausing,
+
+    /// <summary>All are paused; the leader stops the world and flips the pointer.</summary>
+    Executing,
+
+    /// <summary>The application works on the next database.</summary>
+    Done,
+}
+
+/// <summary>What a database says about itself: current_state of its row in pgcluster_switchover.state.</summary>
+public enum SwitchoverPointer
+{
+    /// <summary>In charge; no switchover runs. "idle" in the database.</summary>
+    Idle = 0,
+
+    /// <summary>In charge; its changes are being followed. "in_progress" in the database.</summary>
+    InProgress,
+
+    /// <summary>Not in charge any more: the next database is. "use_next_db" in the database.</summary>
+    UseNextDb,
+}
+
+/// <summary>How far a copy is.</summary>
+/// <param name="Tables">Tables to copy.</param>
+/// <param name="TablesDone">Tables copied.</param>
+/// <param name="Rows">Rows copied.</param>
+/// <param name="RowsExpected">Rows to copy, by the source's statistics: an estimate.</param>
+/// <param name="Bytes">Bytes sent.</param>
+/// <param name="BytesExpected">Bytes to send, by the size of the source's tables: an estimate.</param>
+/// <param name="ElapsedSeconds">Seconds since the copy began.</param>
+/// <param name="RemainingSeconds">Seconds left at the speed so far; null before there is one.</param>
+/// <param name="CurrentTable">A table being copied; empty when none.</param>
+public sealed record SwitchoverProgress(
+    int Tables, int TablesDone, long Rows, long RowsExpected, long Bytes, long BytesExpected, double ElapsedSeconds, double? RemainingSeconds, string CurrentTable);

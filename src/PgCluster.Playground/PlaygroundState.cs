@@ -98,3 +98,20 @@ internal sealed record PlaygroundState
     /// <summary>A process, told apart from a later one with the same number by when it started.</summary>
     internal sealed record StartedProcess(string Name, int Pid, long StartTicks, string LogFile);
 }
+
+[JsonSourceGenerationOptions(WriteIndented = true, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
+[JsonSerializable(typeof(PlaygroundState))]
+[JsonSerializable(typeof(Hosts.HostNetworkState))]
+internal sealed partial class PlaygroundJson : JsonSerializerContext;
+
+/// <summary>Tells this boot of the machine from another: pids and their moments of start only mean something within one.</summary>
+internal static class BootId
+{
+    internal static string Current { get; } = Read();
+
+    private static string Read()
+    {
+        const string File = "/proc/sys/kernel/random/boot_id";
+        return System.IO.File.Exists(File) ? System.IO.File.ReadAllText(File).Trim() : "";
+    }
+}

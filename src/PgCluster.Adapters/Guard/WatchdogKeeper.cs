@@ -98,3 +98,32 @@ internal sealed class WatchdogKeeper(IWatchdogDevice device, TextWriter log) : I
         }
     }
 }
+
+/// <summary>What a guard says of its watchdog.</summary>
+internal enum WatchdogState : long
+{
+    /// <summary>It has not looked yet, or is not to use one.</summary>
+    None = 0,
+
+    /// <summary>The device can be used.</summary>
+    Usable,
+
+    /// <summary>The device cannot be used.</summary>
+    Unusable,
+}
+
+/// <summary>A watchdog: from <see cref="Open"/> on it resets the machine unless it is fed in time.</summary>
+internal interface IWatchdogDevice
+{
+    /// <summary>Opens it with the timeout that is nearest to the one asked for, and returns that.</summary>
+    /// <param name="path">The device.</param>
+    /// <param name="timeout">Whole seconds.</param>
+    /// <exception cref="IOException">It cannot be used, and why.</exception>
+    TimeSpan Open(string path, TimeSpan timeout);
+
+    /// <summary>Begins the timeout anew.</summary>
+    void Feed();
+
+    /// <summary>Stops it, so that it resets nothing.</summary>
+    void Close();
+}

@@ -331,3 +331,26 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     [LoggerMessage(5024, LogLevel.Warning, "Connections are refused, one from {Address}: a listener takes {Most}, and {MostOfOne} of one address. Let a packet filter allow known hosts only")]
     private static partial void LogRefused(ILogger logger, IPAddress address, int most, int mostOfOne);
 }
+
+/// <summary>The server of a process that serves nobody: Kestrel without an address would take port 5000.</summary>
+internal sealed class NoListener : IServer
+{
+    public IFeatureCollection Features { get; } = new FeatureCollection();
+
+    public Task StartAsync<TContext>(IHttpApplication<TContext> application, CancellationToken cancellationToken)
+        where TContext : notnull => Task.CompletedTask;
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public void Dispose()
+    {
+    }
+}
+
+/// <summary>Keeps the host from ending by itself at a signal: <see cref="StopSignals"/> hears them, and an agent may have work to do before it ends.</summary>
+internal sealed class SignalsElsewhere : IHostLifetime
+{
+    public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+}

@@ -33,3 +33,6 @@ internal sealed class HandoffAttempt : IDisposable
 
     public void Dispose() => _asked.Dispose();
 }
+
+/// <summary>This process was to show that it could take over, and has: it ends.</summary>
+internal sealed class RehearsedException : Exception;

@@ -113,3 +113,31 @@ public static class ConfigBinder
             ? $"unknown {what}; options of {section.Header} can only stand in the file"
             : $"unknown {what}; " + (Suggestion.For(name, known) is { } near ? $"did you mean {near}?" : "expected the name of an option");
 }
+
+/// <summary>What a configuration is bound from. Flags go before the environment, that before the file, that before the defaults.</summary>
+public sealed record ConfigSources
+{
+    /// <summary>The file's contents, ours or in the words of pgsql-cluster-manager; null when there is no file.</summary>
+    public ConfigValue.Table? File { get; init; }
+
+    /// <summary>What errors and comments call the file.</summary>
+    public string FileName { get; init; } = "";
+
+    /// <summary>What relative paths in the file are relative to; null leaves them as they are.</summary>
+    public string? FileDirectory { get; init; }
+
+    /// <summary>What relative paths in the environment and in flags are relative to; null leaves them as they are.</summary>
+    public string? WorkingDirectory { get; init; }
+
+    /// <summary>Environment variables; those without our prefix are not looked at, and an empty one counts as not set.</summary>
+    public IReadOnlyDictionary<string, string> Environment { get; init; } = new Dictionary<string, string>();
+
+    /// <summary>Flags by the path of their option, for example failover.pause_timeout.</summary>
+    public IReadOnlyDictionary<string, string> Flags { get; init; } = new Dictionary<string, string>();
+}
+
+/// <summary>A configuration as it is in effect, and where it came from.</summary>
+/// <param name="Config">The values.</param>
+/// <param name="Origins">Where each came from.</param>
+/// <param name="File">The file it was read from; null when none.</param>
+public sealed record LoadedConfig(ClusterConfig Config, ConfigOrigins Origins, string? File);

@@ -48,3 +48,29 @@ public sealed record FailoverConfig
     /// <summary>WAL segments that may wait for the archiver before a planned failover refuses.</summary>
     public int MaxArchiveBacklog { get; init; } = 16;
 }
+
+/// <summary>What the agents do when the primary is gone.</summary>
+public enum FailoverMode
+{
+    /// <summary>They replace it.</summary>
+    Automatic = 0,
+
+    /// <summary>They decide as they would, write that to the history, and leave it to a person.</summary>
+    Advice,
+
+    /// <summary>They leave it to a person.</summary>
+    Manual,
+}
+
+/// <summary>What is done when the primary's PostgreSQL dies and its agent lives.</summary>
+public enum CrashPolicy
+{
+    /// <summary>Hand over when a synchronous standby has every acknowledged commit, else restart in place.</summary>
+    Automatic = 0,
+
+    /// <summary>Hand over.</summary>
+    Failover,
+
+    /// <summary>Restart in place; hand over when that does not succeed in time.</summary>
+    Restart,
+}

@@ -15,3 +15,13 @@ public sealed record SynchronousConfig
     /// <summary>WAL in bytes that a standby may lack when commits begin to wait for it.</summary>
     public long MaxLag { get; init; } = 16 * 1024 * 1024;
 }
+
+/// <summary>Which standbys are named.</summary>
+public enum SynchronousMethod
+{
+    /// <summary>Every one that may be; whichever are the quickest acknowledge a commit.</summary>
+    Any = 0,
+
+    /// <summary>Only as many as a commit waits for, the preferred ones; another takes the place of one that is lost.</summary>
+    First,
+}

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Json;
 
 namespace PgCluster.Engine.Daemons;
@@ -12,4 +13,42 @@ public sealed record DaemonOrder(DaemonOrderKind Kind, TimeSpan? DrainTimeout = 
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
     public static DaemonOrder? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.DaemonOrder);
+}
+
+/// <summary>What a daemon can be told.</summary>
+public enum DaemonOrderKind
+{
+    /// <summary>To start the one that follows it, by its own program and arguments.</summary>
+    Upgrade = 0,
+
+    /// <summary>To start one that takes over as far as it can without doing it.</summary>
+    Rehearse,
+
+    /// <summary>To end as it does at a SIGTERM.</summary>
+    Stop,
+
+    /// <summary>To let what its clients have begun come to its end, and then to end as it does at a SIGTERM.</summary>
+    Drain,
+}
+
+/// <summary>Whether a daemon may be told something. Pure.</summary>
+public static class DaemonOrderRule
+{
+    /// <summary>Why not; null when it may.</summary>
+    public static PgClusterException? Refusal(ClusterDaemon daemon, DaemonOrderKind kind)
+    {
+        ArgumentNullException.ThrowIfNull(daemon);
+        var who = string.Create(CultureInfo.InvariantCulture, $"{daemon.Name} (pid {daemon.Pid} on {daemon.Machine})");
+        return (daemon, kind) switch
+        {
+            ({ State: not DaemonState.Running }, _) => Refused(Reason.PlanStale, $"{who} is {daemon.State}: only one that is Running is told anything"),
+            ({ CanBeFollowed: false }, DaemonOrderKind.Upgrade or DaemonOrderKind.Rehearse) => Refused(
+                Reason.NotSupportedHere, $"{who} gives its sockets to nobody: set agent.handoff_directory in its configuration and restart it once"),
+            ({ CanBeFollowed: false }, DaemonOrderKind.Drain) => Refused(Reason.NotSupportedHere, $"{who} has no agent.handoff_directory and hears nothing but signals: stop it without a drain"),
+            ({ Unit: { } unit }, DaemonOrderKind.Stop or DaemonOrderKind.Drain) => Refused(Reason.NotSupportedHere, $"systemd would start {who} again: systemctl stop {unit} there ends it"),
+            _ => null,
+        };
+
+        PgClusterException Refused(Reason reason, string why) => new(reason, why) { Target = daemon.Name };
+    }
 }

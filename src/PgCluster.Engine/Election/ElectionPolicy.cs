@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Failover;
+using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Roles;
 
@@ -174,3 +175,29 @@ public static class ElectionPolicy
     private static string Describe(ElectionNode node) => string.Create(
         CultureInfo.InvariantCulture, $"timeline {node.Vote!.Timeline}, received {node.Vote.Lsn?.ToString() ?? "unknown"}, weight {node.Weight}");
 }
+
+/// <summary>A node as an election sees it.</summary>
+/// <param name="Name">The node.</param>
+/// <param name="FailureDomain">Rack, zone or site.</param>
+/// <param name="Weight">Preference among equals.</param>
+/// <param name="Vote">What its agent said it has, after it took the server off its upstream; null when it did not answer.</param>
+/// <param name="Silence">Why there is no vote.</param>
+/// <param name="Barred">What an administrator has against it, for example that it is marked no_failover; null when nothing.</param>
+/// <param name="Healthy">The observers' verdict; null when there is none.</param>
+public sealed record ElectionNode(
+    string Name, string FailureDomain, int Weight, PostgresStatus? Vote, string Silence = "", string? Barred = null, bool? Healthy = null);
+
+/// <summary>Everything an election is decided by.</summary>
+/// <param name="Nodes">Every node of the configuration.</param>
+/// <param name="LastLeader">Who led last; null when nobody ever did.</param>
+/// <param name="Synchronous">The synchronous policy the last leader ran under; null when none is recorded.</param>
+/// <param name="MaxLag">Most bytes of WAL that a takeover may lose while no commit waits for a standby.</param>
+public sealed record ElectionSituation(
+    IReadOnlyList<ElectionNode> Nodes, LastLeader? LastLeader, SynchronousPolicyRecord? Synchronous, long MaxLag);
+
+/// <summary>What an election came to.</summary>
+/// <param name="Winner">The node that may take the leadership; null when nobody may.</param>
+/// <param name="Candidates">Every node, the best first, with what speaks for or against it.</param>
+/// <param name="Vouched">True when the winner is known to have every acknowledged commit.</param>
+/// <param name="Evidence">Why, in words.</param>
+public sealed record ElectionVerdict(string? Winner, IReadOnlyList<CandidateVerdict> Candidates, bool Vouched, string Evidence);

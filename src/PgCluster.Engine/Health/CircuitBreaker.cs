@@ -84,3 +84,13 @@ public sealed class CircuitBreaker
     /// <summary>True when errors of any kind have.</summary>
     public bool IsOpen(string node) => IsOpen(node, NodeErrorKind.Read) || IsOpen(node, NodeErrorKind.Write);
 }
+
+/// <summary>What failed on a node.</summary>
+public enum NodeErrorKind
+{
+    /// <summary>A read, or a look at it.</summary>
+    Read = 0,
+
+    /// <summary>A write.</summary>
+    Write,
+}

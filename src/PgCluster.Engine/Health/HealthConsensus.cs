@@ -62,3 +62,39 @@ public static class HealthConsensus
         };
     }
 }
+
+/// <summary>What the observers agree on at one moment.</summary>
+/// <param name="Voters">Names of the observers that have looked within health.observer_timeout.</param>
+/// <param name="Present">Those of them that have looked within health.failover_timeout.</param>
+/// <param name="Needed">How many healthy votes make a node healthy.</param>
+/// <param name="Verdicts">One for each node asked for or voted on, by name.</param>
+public sealed record ConsensusView(IReadOnlyList<string> Voters, IReadOnlyList<string> Present, int Needed, IReadOnlyList<HealthVerdict> Verdicts)
+{
+    /// <summary>True when enough voters speak at present to say anything.</summary>
+    public bool HasQuorum => Voters.Count > 0 && Present.Count >= Needed;
+
+    /// <summary>The verdict on a node; Unknown for one that nobody knows.</summary>
+    public HealthVerdict Of(string node) =>
+        Verdicts.FirstOrDefault(v => v.Node == node) ?? new HealthVerdict(node, HealthState.Unknown, 0, Needed, []);
+
+    /// <summary>Names of the nodes that the quorum calls healthy.</summary>
+    public IReadOnlyList<string> Healthy => [.. Verdicts.Where(v => v.IsHealthy).Select(v => v.Node)];
+}
+
+/// <summary>What the observers agree on about one node.</summary>
+/// <param name="Node">The node's name.</param>
+/// <param name="State">
+/// Healthy with enough healthy votes; Unhealthy when enough voters speak and yet it has not; Unknown when too few speak, so that nobody may act on it.
+/// </param>
+/// <param name="HealthyVotes">Voters that saw it well within health.failover_timeout.</param>
+/// <param name="Needed">How many of these make it healthy.</param>
+/// <param name="Votes">Each voter's word, by name.</param>
+public sealed record HealthVerdict(string Node, HealthState State, int HealthyVotes, int Needed, IReadOnlyList<NodeVote> Votes)
+{
+    /// <summary>True when the quorum says that it is well.</summary>
+    public bool IsHealthy => State == HealthState.Healthy;
+
+    /// <summary>The verdict in words, as histories have it.</summary>
+    public override string ToString() =>
+        $"{Node} is {State}: {HealthyVotes} of {Votes.Count} voters saw it well, {Needed} are needed ({string.Join("; ", Votes.Select(v => $"{v.Observer}: {(v.Healthy ? "well" : v.Evidence)}"))})";
+}

@@ -1,5 +1,7 @@
 using System.Globalization;
+using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Health;
 
@@ -35,4 +37,45 @@ public sealed record LagLimit(long? Bytes, TimeSpan? Time)
         ArgumentNullException.ThrowIfNull(end);
         return Time is { } time ? end.SecondsBehind(standby) <= time.TotalSeconds : end.BytesBehind(standby) <= Bytes;
     }
+}
+
+/// <summary>How far a cluster's WAL goes, as one observer knows it: what a standby's lag is counted from, also while the primary is away.</summary>
+/// <param name="HasPrimary">True while a server runs as a primary.</param>
+/// <param name="Timeline">Without a primary, the newest timeline that a standby has; else 0.</param>
+/// <param name="Lsn">Where the primary writes; without one, how far it is known to have written. Null when nobody can say.</param>
+public sealed record WalEnd(bool HasPrimary, int Timeline, Lsn? Lsn)
+{
+    /// <summary>Concludes it from the servers, and from the last leader's own word where none of them is a primary.</summary>
+    /// <param name="servers">Every server whose agent answers.</param>
+    /// <param name="last">Who led last; null when unknown.</param>
+    public static WalEnd Of(IReadOnlyCollection<PostgresStatus> servers, LastLeader? last)
+    {
+        var primaries = servers.Where(s => s is { Role: NodeRole.Primary, State: NodeState.Running }).Take(2).ToArray();
+        if (primaries.Length > 0)
+        {
+            return new(true, 0, primaries is [var only] ? only.Lsn : null);
+        }
+
+        // What a standby has received was written, also after the leader's last word.
+        var standbys = servers.Where(s => s is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming }).ToArray();
+        var timeline = standbys.Select(s => s.Timeline).DefaultIfEmpty().Max();
+        return new(false, timeline, standbys.Where(s => s.Timeline == timeline).Select(s => s.Lsn).Append(last?.Timeline >= timeline ? last.Lsn : null).Max());
+    }
+
+    /// <summary>
+    /// Whether a standby may serve reads that ask for no limit: one that does not stream falls further behind while somebody writes, and not while nobody does.
+    /// </summary>
+    public bool Serves(PostgresStatus standby) => standby.State == NodeState.Running || (standby.State == NodeState.NotStreaming && !HasPrimary && standby.Timeline >= Timeline);
+
+    /// <summary>Bytes of WAL that the standby has not replayed; null when unknown.</summary>
+    public long? BytesBehind(PostgresStatus standby) =>
+        Lsn is { } end && standby.Timeline >= Timeline && (standby.ReplayLsn ?? standby.Lsn) is { } replayed ? replayed.BytesBehind(end) : null;
+
+    /// <summary>Age of its last replayed commit while WAL is outstanding; null when unknown.</summary>
+    public double? SecondsBehind(PostgresStatus standby) => standby.ReplayLagSeconds ?? (!HasPrimary && BytesBehind(standby) == 0 ? 0 : null);
+
+    /// <summary>A node with its lag, also where that cannot be counted from a primary.</summary>
+    public ClusterNode Measure(NodeObservation node) => !HasPrimary && node.Postgres is { Role: NodeRole.Standby } standby
+        ? node.Node with { LagBytes = BytesBehind(standby), LagSeconds = SecondsBehind(standby) }
+        : node.Node;
 }

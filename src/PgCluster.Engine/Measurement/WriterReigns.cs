@@ -47,3 +47,12 @@ public sealed class WriterReigns
     /// <summary>It had begun by the answer of its first write, and had not ended when its last one was sent.</summary>
     private readonly record struct Reign(long BeganBy, long EndedAfter);
 }
+
+/// <summary>Two nodes that took writes at the same time.</summary>
+/// <param name="First">A node.</param>
+/// <param name="FirstTimeline">The timeline it wrote on.</param>
+/// <param name="Second">The other node.</param>
+/// <param name="SecondTimeline">The timeline that one wrote on.</param>
+/// <param name="From">From when on that is certain, as a timestamp of the observer's clock.</param>
+/// <param name="Until">Until when it is certain; before <paramref name="From"/> when a single write of one fell between two of the other.</param>
+public sealed record WriterOverlap(string First, int FirstTimeline, string Second, int SecondTimeline, long From, long Until);

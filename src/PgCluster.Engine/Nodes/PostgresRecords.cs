@@ -153,3 +153,9 @@ public sealed record ReplicationSlot(string Name, bool Logical, bool Active, boo
     /// <summary>The oldest WAL it keeps; null when it keeps none, or lost it to max_slot_wal_keep_size.</summary>
     public Lsn? RestartLsn { get; init; }
 }
+
+/// <summary>A setting that waits for a restart.</summary>
+/// <param name="Name">The setting.</param>
+/// <param name="Value">Its value now.</param>
+/// <param name="NewValue">Its value after the restart, as it is written in the configuration; null when the server did not say.</param>
+public sealed record PendingSetting(string Name, string Value, string? NewValue);

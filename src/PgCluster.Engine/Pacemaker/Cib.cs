@@ -148,3 +148,44 @@ public sealed record Cib
     /// <summary>What Pacemaker takes for true.</summary>
     private static bool IsTrue(string? value) => value?.ToLowerInvariant() is "true" or "on" or "yes" or "y" or "1";
 }
+
+/// <summary>A node of Pacemaker's.</summary>
+public sealed record CibNode
+{
+    /// <summary>Its id, which corosync knows it by too.</summary>
+    public required string Id { get; init; }
+
+    /// <summary>Its name.</summary>
+    public required string Name { get; init; }
+
+    /// <summary>Whether it is a member now and its controller answers.</summary>
+    public required bool IsOnline { get; init; }
+
+    /// <summary>Whether it was told to run nothing, for good or until its next start.</summary>
+    public required bool InStandby { get; init; }
+
+    /// <summary>Its attributes that outlive it: what they say of the server may be about a node that is gone.</summary>
+    public required IReadOnlyDictionary<string, string> Attributes { get; init; }
+
+    /// <summary>Its attributes of this life: they are gone when it is.</summary>
+    public required IReadOnlyDictionary<string, string> Transient { get; init; }
+
+    /// <summary>Why an action of a resource failed here last, in the words of its agent.</summary>
+    public required IReadOnlyDictionary<string, string> ExitReasons { get; init; }
+}
+
+/// <summary>Where a resource has to be, or must not be.</summary>
+/// <param name="Id">Its id.</param>
+/// <param name="Resource">What it is about.</param>
+public sealed record CibConstraint(string Id, string Resource);
+
+/// <summary>PostgreSQL as Pacemaker runs it.</summary>
+/// <param name="Name">The primitive; the attributes of the nodes begin with it.</param>
+/// <param name="Group">The clone around it, promotable or of the old kind <c>master</c>, which is what is moved; null when its instances cannot be promoted.</param>
+/// <param name="TemporaryDirectory">Where the agent keeps its lock file, on every node (<c>tmpdir</c>).</param>
+/// <param name="DataDirectory">The server's data directory, on every node (<c>pgdata</c>).</param>
+public sealed record PgsqlResource(string Name, string? Group, string TemporaryDirectory, string DataDirectory)
+{
+    /// <summary>True when the resource agent has commits wait for a standby (<c>rep_mode</c>): it promotes nobody else.</summary>
+    public bool IsSynchronous { get; init; }
+}

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json;
 
 namespace PgCluster.Engine.Pooling;
 
@@ -120,4 +121,87 @@ public static class PoolerRestartRule
     }
 
     private static string Join(string[] databases) => (databases.Length == 1 ? "database " : "databases ") + string.Join(", ", databases);
+}
+
+/// <summary>What a PgBouncer's console says of everything that a new process has to take over.</summary>
+public sealed record PoolerLook
+{
+    /// <summary>PgBouncer's version.</summary>
+    public required string Version { get; init; }
+
+    /// <summary>SHOW CONFIG.</summary>
+    public required IReadOnlyDictionary<string, string> Settings { get; init; }
+
+    /// <summary>SHOW DATABASES.</summary>
+    public required IReadOnlyList<PoolerDatabase> Databases { get; init; }
+
+    /// <summary>True when everything is paused, which no database shows.</summary>
+    public bool IsPaused { get; init; }
+
+    /// <summary>Clients, each by its end of the connection. The console's own are not among them.</summary>
+    public required IReadOnlyList<string> Clients { get; init; }
+
+    /// <summary>Connections to servers, each by the pooler's end.</summary>
+    public required IReadOnlyList<string> Servers { get; init; }
+
+    /// <summary>Clients that wait for a connection to a server.</summary>
+    public int Waiting { get; init; }
+
+    /// <summary>Clients that PgBouncer would not hand over: see <see cref="PoolerRestart.Dropped"/>.</summary>
+    public int Dropped { get; init; }
+
+    /// <summary>Clients with named prepared statements.</summary>
+    public int WithPrepared { get; init; }
+
+    /// <summary>unix_socket_dir.</summary>
+    public string SocketDirectory => Setting("unix_socket_dir");
+
+    /// <summary>Where it listens for the process that takes over from it.</summary>
+    public string SocketPath => $"{SocketDirectory}/.s.PGSQL.{Setting("listen_port")}";
+
+    /// <summary>True when it has a log of its own, wherever its standard error goes.</summary>
+    public bool HasLog => Setting("logfile").Length > 0 || Setting("syslog") == "1";
+
+    /// <summary>A setting; empty when it has none of that name.</summary>
+    public string Setting(string name) => Settings.GetValueOrDefault(name, "");
+}
+
+/// <summary>The process of a PgBouncer, as the host it runs on shows it.</summary>
+/// <param name="Pid">Its id.</param>
+/// <param name="Program">The file it was started from; empty when that is not known.</param>
+/// <param name="Arguments">What it was started with, without the program.</param>
+/// <param name="UserId">The user it runs under.</param>
+/// <param name="Unit">The systemd service it runs in; empty for none.</param>
+/// <param name="OpenFiles">How many files it may have open; of the keeper, what it starts.</param>
+/// <param name="ErrorFile">The file its standard error goes to, /dev/null included; empty when that is a terminal or a pipe.</param>
+public sealed record PoolerProcess(int Pid, string Program, IReadOnlyList<string> Arguments, uint UserId, string Unit, long OpenFiles, string ErrorFile);
+
+/// <summary>A PgBouncer as it says it is set up.</summary>
+/// <param name="Version">Its version, for example 1.18.0.</param>
+/// <param name="Settings">SHOW CONFIG: all settings that it knows.</param>
+public sealed record PoolerSetup(string Version, IReadOnlyDictionary<string, string> Settings)
+{
+    /// <summary>True when it is of that version or a later one.</summary>
+    public bool IsAtLeast(int major, int minor) => IsAtLeast(Version, major, minor);
+
+    /// <summary>A setting; empty when it has none of that name.</summary>
+    public string Setting(string name) => Settings.GetValueOrDefault(name, "");
+
+    /// <summary>Whether a version, such as 1.25.2, is that one or a later one.</summary>
+    public static bool IsAtLeast(string version, int major, int minor)
+    {
+        ArgumentNullException.ThrowIfNull(version);
+        var numbers = version.Split('.').Select(part => int.TryParse(string.Concat(part.TakeWhile(char.IsAsciiDigit)), out var number) ? number : 0).Append(0).ToArray();
+        return (numbers[0], numbers[1]).CompareTo((major, minor)) >= 0;
+    }
+}
+
+/// <summary>A <see cref="PoolerRestart"/> as JSON.</summary>
+public static class PoolerRestartJson
+{
+    /// <summary>As JSON.</summary>
+    public static string ToJson(PoolerRestart restart) => JsonSerializer.Serialize(restart, EngineJson.Default.PoolerRestart);
+
+    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    public static PoolerRestart? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.PoolerRestart);
 }

@@ -20,3 +20,13 @@ public sealed record ProxyReport(
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
     public static ProxyReport? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.ProxyReport);
 }
+
+/// <summary>A pooler as its keeper registers it in the store: <see cref="PoolerInfo"/> as JSON.</summary>
+public static class PoolerRegistration
+{
+    /// <summary>As JSON.</summary>
+    public static string ToJson(PoolerInfo pooler) => JsonSerializer.Serialize(pooler, EngineJson.Default.PoolerInfo);
+
+    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    public static PoolerInfo? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.PoolerInfo);
+}

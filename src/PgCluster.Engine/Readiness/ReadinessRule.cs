@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Health;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Readiness;
@@ -84,3 +85,9 @@ public static class ReadinessRule
 
     private static string Evidence(NodeObservation node) => node.Node.Evidence.Length > 0 ? $" ({node.Node.Evidence})" : "";
 }
+
+/// <summary>What one look found of everything that nodes can be waited for.</summary>
+/// <param name="Manager">What holds the cluster together: who says which node is the primary.</param>
+/// <param name="View">The cluster.</param>
+/// <param name="Consensus">What the observers agree on; null when that is not known.</param>
+public sealed record ReadinessLook(ClusterManager Manager, ClusterView View, ConsensusView? Consensus);

@@ -33,3 +33,13 @@ public sealed record RejoinOrder(RepairMethod Request, RejoinMethod Planned, lon
             : null;
     }
 }
+
+/// <summary>What a node's agent found when it was asked how its node could come back.</summary>
+/// <param name="Situation">What <see cref="RejoinPolicy"/> decides by.</param>
+/// <param name="CopyBytes">Bytes that a new copy would bring over; null when the upstream did not say.</param>
+public sealed record RejoinInspection(RejoinSituation Situation, long? CopyBytes);
+
+/// <summary>How a node was brought back.</summary>
+/// <param name="Method">What was done in the end: a rewind that did not help may have become a new copy.</param>
+/// <param name="KeptDirectory">Where what was discarded lies now; null when nothing was kept.</param>
+public sealed record RejoinOutcome(RejoinMethod Method, string? KeptDirectory);

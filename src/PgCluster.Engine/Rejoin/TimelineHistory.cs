@@ -81,3 +81,13 @@ public sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitch>
 
     private static Lsn? Earlier(Lsn? one, Lsn? other) => one is null || other < one ? other ?? one : one;
 }
+
+/// <summary>Where a timeline ended: one line of a history file.</summary>
+/// <param name="Timeline">The timeline that ended.</param>
+/// <param name="Lsn">The first position that belongs to the next one.</param>
+public sealed record TimelineSwitch(int Timeline, Lsn Lsn);
+
+/// <summary>How far two servers have the same WAL.</summary>
+/// <param name="Timeline">The last timeline they have in common.</param>
+/// <param name="Lsn">Where they part; null when both are still on that timeline, so that only one can be ahead of the other.</param>
+public sealed record TimelineFork(int Timeline, Lsn? Lsn);

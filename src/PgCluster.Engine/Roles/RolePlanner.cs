@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json;
 
 namespace PgCluster.Engine.Roles;
 
@@ -279,4 +280,14 @@ public static class RolePlanner
 
         private static string Enough(int there, string what) => string.Create(CultureInfo.InvariantCulture, $"the {there} {what} that there are stay");
     }
+}
+
+/// <summary>A plan on its way from the leader to whoever asked.</summary>
+public static class RolePlanJson
+{
+    /// <summary>As JSON.</summary>
+    public static string ToJson(RolePlan plan) => JsonSerializer.Serialize(plan, EngineJson.Default.RolePlan);
+
+    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    public static RolePlan? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.RolePlan);
 }

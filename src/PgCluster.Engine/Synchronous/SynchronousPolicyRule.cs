@@ -1,6 +1,7 @@
 using System.Globalization;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
+using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Roles;
 
 namespace PgCluster.Engine.Synchronous;
@@ -169,4 +170,58 @@ public static class SynchronousPolicyRule
                 : Array.Empty<string>(),
         ]);
     }
+}
+
+/// <summary>Everything the leader's next step is decided by.</summary>
+/// <param name="Config">The policy asked for.</param>
+/// <param name="Primary">The leader.</param>
+/// <param name="PrimaryDomain">Its failure domain; empty when unknown.</param>
+/// <param name="Server">Its server, at this look.</param>
+/// <param name="Recorded">What is on record; null when nothing is.</param>
+/// <param name="AloneSince">
+/// WAL position before which a commit may have been acknowledged under another list than the one PostgreSQL enforces now, and from which on none was; null while that is not
+/// certain yet.
+/// </param>
+/// <param name="IsWritten">True when this agent has written the list in force itself, so that nothing half done of an agent before it can come into force later.</param>
+/// <param name="Others">The other nodes.</param>
+public sealed record SynchronousSituation(
+    SynchronousConfig Config, string Primary, string PrimaryDomain, PostgresStatus Server, SynchronousPolicyRecord? Recorded, Lsn? AloneSince,
+    bool IsWritten, IReadOnlyList<SynchronousStandby> Others)
+{
+    /// <summary>How many standbys are to be voters.</summary>
+    public int Places { get; init; } = int.MaxValue;
+}
+
+/// <summary>Another node, as the leader judges it for its list.</summary>
+/// <param name="Name">The node; it streams under this name.</param>
+/// <param name="FailureDomain">Rack, zone or site; empty when unknown.</param>
+/// <param name="Weight">Preference among equals.</param>
+/// <param name="MayLead">False for one marked no_failover: a commit that only it has could not be saved by promoting it.</param>
+/// <param name="WellFor">How long it has streamed, within the lag limit and healthy, without a break; null when it does not.</param>
+/// <param name="GoneFor">How long it has not streamed, not moved although there was WAL to flush, or been unhealthy; null when it is there.</param>
+/// <param name="Absence">How long it may be gone before commits do not wait for it any more.</param>
+public sealed record SynchronousStandby(
+    string Name, string FailureDomain, int Weight, bool MayLead, TimeSpan? WellFor, TimeSpan? GoneFor, TimeSpan Absence)
+{
+    /// <summary>True when it is out of service: no commit waits for it, and it may lead later.</summary>
+    public bool IsSuspended { get; init; }
+
+    /// <summary>False for one that commits are not to wait for while there are voters enough.</summary>
+    public bool IsVoter { get; init; } = true;
+
+    /// <summary>True when commits need not wait for it any more.</summary>
+    public bool IsLost => GoneFor is { } gone && gone >= Absence;
+
+    /// <summary>What the order of preference looks at.</summary>
+    public NodeMerits Merits => new(Name, FailureDomain, Weight);
+}
+
+/// <summary>One step towards the wanted list: at most one of both is to be done.</summary>
+/// <param name="Record">What goes on record; null when the record stays.</param>
+/// <param name="Enforce">What PostgreSQL is told to enforce; null when it goes on as it does. It is on record already.</param>
+/// <param name="Why">In words.</param>
+public sealed record SynchronousStep(SynchronousPolicyRecord? Record, SynchronousList? Enforce, string Why)
+{
+    /// <summary>True when nothing is to be done.</summary>
+    public bool IsNothing => Record is null && Enforce is null;
 }

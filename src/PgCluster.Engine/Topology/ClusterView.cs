@@ -1,6 +1,8 @@
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Switchover;
 
@@ -72,4 +74,44 @@ public sealed record ClusterView
         PublishedPrimary is { } entry && PrimaryAddress.TryParse(entry.Value, out var address)
             ? Nodes.FirstOrDefault(n => n.Node.Host == address.Host && n.Node.Port == address.Port)
             : null;
+}
+
+/// <summary>One node at the moment of a view.</summary>
+/// <param name="Node">As people see it.</param>
+/// <param name="Postgres">As its agent sees its server; null when the agent does not answer, or is pgsql-cluster-manager's.</param>
+public sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgres)
+{
+    /// <summary>The node's name.</summary>
+    public string Name => Node.Name;
+
+    /// <summary>Host and port of its server as its agent's configuration has them; null when that did not say.</summary>
+    public string? Address { get; init; }
+
+    /// <summary>Why it must not lead as it is, as its agent says; null when it may.</summary>
+    public string? CannotLead { get; init; }
+
+    /// <summary>What its agent sees of Pacemaker; null when it does not answer, or Pacemaker is not the manager.</summary>
+    public PacemakerReport? Pacemaker { get; init; }
+
+    /// <summary>True when its agent is pgsql-cluster-manager's: what is known of the node is what another agent sees of it in Pacemaker.</summary>
+    public bool IsPgcm { get; init; }
+
+    /// <summary>True when its agent answers, whoever's it is.</summary>
+    public bool Answers => Postgres is not null || IsPgcm;
+
+    /// <summary>True when its server runs as a primary, as its agent says.</summary>
+    public bool IsRunningPrimary => Node is { Role: NodeRole.Primary, State: NodeState.Running };
+}
+
+/// <summary>One pooler at the moment of a view.</summary>
+/// <param name="Pooler">As its keeper sees it.</param>
+/// <param name="Proxy">What its proxy last published; null when no proxy is alive.</param>
+/// <param name="Configured">True when the configuration names it, false when it only registered itself.</param>
+public sealed record PoolerObservation(PoolerInfo Pooler, ProxyReport? Proxy, bool Configured)
+{
+    /// <summary>The pooler's name.</summary>
+    public string Name => Pooler.Name;
+
+    /// <summary>True when an operation that its clients are not to notice pauses it.</summary>
+    public bool IsToPause => Pooler is { State: PoolerState.Active, Obstacle: null };
 }
