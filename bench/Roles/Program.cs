@@ -87,4 +87,4 @@ return rows.All(r => r.Ours.Median <= AllowedMs) ? 0 : 1;
 
 static RoleMember[] After(RoleMember[] members, RolePlan plan) => [.. members.Zip(plan.Members, (m, v) => m with { Role = v.After })];
 
-static int Sort(RoleMember[] members) => members.OrderBy(m => new NodeMerits(m.Name, m.FailureDomain, m.Weight), NodePreference.Spreading()).ToArray().Length;
+static int Sort(RoleMember[] members) => members.OrderBy(m => new RankingKey(m.Name, m.FailureDomain, m.Weight), NodePreference.Spreading()).ToArray().Length;

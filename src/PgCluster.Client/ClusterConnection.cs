@@ -448,7 +448,7 @@ public sealed class ClusterConnection : IAsyncDisposable
     public async Task<ClusterSuspension?> ResumeAsync(string actor, bool force, CancellationToken cancellationToken)
     {
         // Maintenance that somebody else began is theirs to end.
-        var ours = await _store.GetAsync(PacemakerDebt.KeyOf(PacemakerDebtKind.Maintenance, ""), cancellationToken).ConfigureAwait(false) is not null;
+        var ours = await _store.GetAsync(PendingCleanup.KeyOf(CleanupKind.Maintenance, ""), cancellationToken).ConfigureAwait(false) is not null;
         var ended = await Suspension.EndAsync(_store, _file, actor, force, _time, cancellationToken).ConfigureAwait(false);
         if (ended is not null && ours)
         {
@@ -615,13 +615,13 @@ public sealed class ClusterConnection : IAsyncDisposable
         var view = await new ReadinessWait(LookAsync, _time).RunAsync(names, condition, timeout, looked ?? (static _ => { }), cancellationToken).ConfigureAwait(false);
         return Shown(view.Nodes.Where(n => names?.Contains(n.Name) ?? true), _sites.Last);
 
-        async Task<ReadinessLook> LookAsync(CancellationToken token)
+        async Task<ReadinessSnapshot> LookAsync(CancellationToken token)
         {
             var site = await _sites.NowAsync(token).ConfigureAwait(false);
             var viewing = site.Observer.ObserveAsync(token);
             var agreeing = condition == NodeCondition.Ready ? ReadConsensusAsync(site, token) : Task.FromResult<ConsensusView?>(null);
             await Task.WhenAll(viewing, agreeing).ConfigureAwait(false);
-            return new ReadinessLook(site.Config.Manager, await viewing.ConfigureAwait(false), await agreeing.ConfigureAwait(false));
+            return new ReadinessSnapshot(site.Config.Manager, await viewing.ConfigureAwait(false), await agreeing.ConfigureAwait(false));
         }
     }
 

@@ -26,7 +26,7 @@ public static class GuardLoop
             return;
         }
 
-        using var watchdog = new WatchdogKeeper(new LinuxWatchdog(), log);
+        using var watchdog = new WatchdogFeed(new LinuxWatchdog(), log);
         file.Guard = self;
         while (file.Guard == self && Directory.Exists(dataDirectory))
         {

@@ -36,24 +36,24 @@ public sealed class GrpcClusterPeers : IClusterPeers, IDisposable
     public IPacemakerAgent Pacemaker(string name) => new GrpcPacemakerAgent(new PacemakerAgent.PacemakerAgentClient(Agent(name)));
 
     /// <inheritdoc/>
-    public IPoolerKeeper Pooler(string name, string keeper)
+    public IPoolerAgent Pooler(string name, string keeper)
     {
         var (peer, who) = (At(keeper), $"the keeper of pooler {name}");
 
         // What pgsql-cluster-manager's agent does not tell of its pooler is in the configuration.
         var pgcm = peer.HasPgcm && _config.Poolers.FirstOrDefault(p => p.Name == name) is { } known
-            ? new PgcmPoolerKeeper(_config.Name, known, peer, new Failover.FailoverClient(peer.Pgcm(who, Reason.PoolerUnreachable)), _time)
+            ? new PgcmPoolerAgent(_config.Name, known, peer, new Failover.FailoverClient(peer.Pgcm(who, Reason.PoolerUnreachable)), _time)
             : null;
-        return new GrpcPoolerKeeper(name, new PoolerKeeper.PoolerKeeperClient(peer.Ours(who, Reason.PoolerUnreachable)), pgcm);
+        return new GrpcPoolerAgent(name, new PoolerKeeper.PoolerKeeperClient(peer.Ours(who, Reason.PoolerUnreachable)), pgcm);
     }
 
     /// <inheritdoc/>
-    public IDaemonKeeper Daemons(string keeper)
+    public IDaemonControl Daemons(string keeper)
     {
         var who = _config.Nodes.FirstOrDefault(n => n.Agent.ToString() == keeper) is { } node
             ? $"the agent of {node.Name}"
             : $"the proxy of {_config.Poolers.FirstOrDefault(p => p.Keeper.ToString() == keeper)?.Name ?? "no pooler of the configuration"}";
-        return new GrpcDaemonKeeper(new DaemonKeeper.DaemonKeeperClient(At(keeper).Ours(who, Reason.AgentUnreachable)));
+        return new GrpcDaemonControl(new DaemonKeeper.DaemonKeeperClient(At(keeper).Ours(who, Reason.AgentUnreachable)));
     }
 
     /// <inheritdoc/>

@@ -71,16 +71,16 @@ public sealed partial class PgBouncerRestart
         }
     }
 
-    private PoolerRestart DescribeRolling(PoolerLook look, PoolerProcess process) => Describe(look, process) with { Rolling = true, Dropped = 0, LosePrepared = 0 };
+    private PoolerRestart DescribeRolling(PoolerSnapshot look, PoolerProcess process) => Describe(look, process) with { Rolling = true, Dropped = 0, LosePrepared = 0 };
 
-    private async Task<(PoolerLook Look, PoolerProcess Process)> FindRollingAsync(WireConnection console, CancellationToken cancellationToken)
+    private async Task<(PoolerSnapshot Look, PoolerProcess Process)> FindRollingAsync(WireConnection console, CancellationToken cancellationToken)
     {
         var (look, process) = await FindAsync(console, mayDrop: true, cancellationToken).ConfigureAwait(false);
         var isShared = address.IsSocket && SocketOwners.SharesPort(process.Pid, int.Parse(look.Setting("listen_port"), CultureInfo.InvariantCulture));
         return PoolerRestartRule.ObjectionToRolling(pooler, look.Version, isShared) is { } objection ? throw objection : (look, process);
     }
 
-    private async Task<PoolerRestart> RollAsync(WireConnection console, PoolerLook before, PoolerProcess old, ProcessIdentity process, Task drop)
+    private async Task<PoolerRestart> RollAsync(WireConnection console, PoolerSnapshot before, PoolerProcess old, ProcessIdentity process, Task drop)
     {
         await using var disposal = console.ConfigureAwait(false);
         var mark = Guid.NewGuid().ToString("n");
@@ -99,7 +99,7 @@ public sealed partial class PgBouncerRestart
         var clients = 0;
         try
         {
-            while ((clients = (await PoolerLooks.ReadAsync(console, CancellationToken.None).ConfigureAwait(false)).Clients.Count) > 0 && !drop.IsCompleted)
+            while ((clients = (await PoolerSnapshots.ReadAsync(console, CancellationToken.None).ConfigureAwait(false)).Clients.Count) > 0 && !drop.IsCompleted)
             {
                 await Task.Delay(DrainInterval, time, CancellationToken.None).ConfigureAwait(false);
             }

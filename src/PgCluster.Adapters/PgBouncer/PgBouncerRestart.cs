@@ -98,7 +98,7 @@ public sealed partial class PgBouncerRestart(string cluster, string pooler, PgBo
         return await ReportAsync(Describe(before, old), before, mark, said, began).ConfigureAwait(false);
     }
 
-    private async Task<PoolerRestart> ReportAsync(PoolerRestart plan, PoolerLook before, string mark, SuccessorLog said, long began)
+    private async Task<PoolerRestart> ReportAsync(PoolerRestart plan, PoolerSnapshot before, string mark, SuccessorLog said, long began)
     {
         try
         {
@@ -129,11 +129,11 @@ public sealed partial class PgBouncerRestart(string cluster, string pooler, PgBo
     }
 
     /// <summary>Where the new process writes what it says before it has a log of its own: where the old one wrote to.</summary>
-    private static string LogOf(PoolerLook look, PoolerProcess old) => old.ErrorFile is not ("" or "/dev/null") ? old.ErrorFile
+    private static string LogOf(PoolerSnapshot look, PoolerProcess old) => old.ErrorFile is not ("" or "/dev/null") ? old.ErrorFile
         : PgBouncerArguments.AreOfDaemon(old.Arguments) && LogFileOf(look, old) is { Length: > 0 } own ? own
         : "/dev/null";
 
-    private static string LogFileOf(PoolerLook look, PoolerProcess old) =>
+    private static string LogFileOf(PoolerSnapshot look, PoolerProcess old) =>
         look.Setting("logfile") is { Length: > 0 } file ? Path.Combine(ProcessStat.ReadWorkingDirectory(old.Pid) ?? "/", file) : "";
 
     private static ProgramCommand Successor(PoolerProcess old, string mark)
@@ -198,11 +198,11 @@ public sealed partial class PgBouncerRestart(string cluster, string pooler, PgBo
         }
     }
 
-    private async Task<(PoolerLook Look, PoolerProcess Process)> FindAsync(WireConnection console, bool mayDrop, CancellationToken cancellationToken)
+    private async Task<(PoolerSnapshot Look, PoolerProcess Process)> FindAsync(WireConnection console, bool mayDrop, CancellationToken cancellationToken)
     {
         try
         {
-            var look = await PoolerLooks.ReadAsync(console, cancellationToken).ConfigureAwait(false);
+            var look = await PoolerSnapshots.ReadAsync(console, cancellationToken).ConfigureAwait(false);
             if (PoolerRestartRule.ObjectionOf(pooler, look, mayDrop) is { } objection)
             {
                 throw objection;
@@ -220,7 +220,7 @@ public sealed partial class PgBouncerRestart(string cluster, string pooler, PgBo
     }
 
     /// <summary>The process that listens where a new one asks for its connections; over TCP also the one that this console is spoken to with, because a host elsewhere may have the same directory.</summary>
-    private PoolerProcess FindProcess(WireConnection console, PoolerLook look)
+    private PoolerProcess FindProcess(WireConnection console, PoolerSnapshot look)
     {
         var path = look.SocketPath;
         if (SocketOwners.FindListening(path) is not { } listening
@@ -245,7 +245,7 @@ public sealed partial class PgBouncerRestart(string cluster, string pooler, PgBo
     }
 
     /// <summary>True when the old process has ended; false when the new one did, or has not come to it in time.</summary>
-    private async Task<bool> IsTakenOverAsync(WireConnection console, OsProcess child, string mark, PoolerLook look)
+    private async Task<bool> IsTakenOverAsync(WireConnection console, OsProcess child, string mark, PoolerSnapshot look)
     {
         // PgBouncer drops who keeps it from handing over after suspend_timeout.
         var suspend = double.TryParse(look.Setting("suspend_timeout"), NumberStyles.Float, CultureInfo.InvariantCulture, out var seconds) && seconds > 0 ? TimeSpan.FromSeconds(seconds / 2) : SwitchBudget;
@@ -324,7 +324,7 @@ public sealed partial class PgBouncerRestart(string cluster, string pooler, PgBo
     }
 
     /// <summary>The new process, once it answers. It reads its file once more: what was written between its first look and the end of the old one was a RELOAD of the old one.</summary>
-    private async Task<(PoolerLook Look, int Pid)> MeetAsync(PoolerLook before, string mark)
+    private async Task<(PoolerSnapshot Look, int Pid)> MeetAsync(PoolerSnapshot before, string mark)
     {
         using var budget = new CancellationTokenSource(AnswerBudget, time);
         while (true)
@@ -338,7 +338,7 @@ public sealed partial class PgBouncerRestart(string cluster, string pooler, PgBo
                     var console = await WireConnection.OpenAsync(address, user, password, PoolerDatabase.ConsoleName, budget.Token).ConfigureAwait(false);
                     await using var disposal = console.ConfigureAwait(false);
                     await console.QueryAsync("RELOAD", budget.Token).ConfigureAwait(false);
-                    return (await PoolerLooks.ReadAsync(console, budget.Token).ConfigureAwait(false), pid);
+                    return (await PoolerSnapshots.ReadAsync(console, budget.Token).ConfigureAwait(false), pid);
                 }
                 catch (IOException) when (Marked(mark).Count > 0)
                 {
@@ -350,7 +350,7 @@ public sealed partial class PgBouncerRestart(string cluster, string pooler, PgBo
         }
     }
 
-    private PoolerRestart Describe(PoolerLook look, PoolerProcess process) => new()
+    private PoolerRestart Describe(PoolerSnapshot look, PoolerProcess process) => new()
     {
         Cluster = cluster,
         Pooler = pooler,

@@ -19,7 +19,7 @@ public sealed partial class LocalPostgresServer
     private (ProcessIdentity Postmaster, long At, string? Text) _copyObstacle;
 
     /// <inheritdoc/>
-    public async Task<SealedStandby> SealAsync(TimeSpan replayBudget, CancellationToken cancellationToken)
+    public async Task<DetachedStandby> DetachFromUpstreamAsync(TimeSpan replayBudget, CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
         var postmaster = FindPostmaster() ?? throw Unavailable("cannot be sealed: it does not run");
@@ -28,7 +28,7 @@ public sealed partial class LocalPostgresServer
             var connection = await _sql.OpenAsync(cancellationToken).ConfigureAwait(false);
             await using (connection.ConfigureAwait(false))
             {
-                var look = await StandbyLook.TakeAsync(connection, cancellationToken).ConfigureAwait(false);
+                var look = await StandbySnapshot.TakeAsync(connection, cancellationToken).ConfigureAwait(false);
                 if (look.StartupPid == 0)
                 {
                     throw Unavailable("cannot be sealed: it is no standby");
@@ -48,7 +48,7 @@ public sealed partial class LocalPostgresServer
                 // Meanwhile, but before anybody is told: after a power cut it must not come back as a standby of the old upstream.
                 var synced = Task.Run(() => DurableFile.Sync(autoConf), CancellationToken.None);
                 postmaster.Signal(UnixSignal.Hangup);
-                var standby = await StandbySeal.WaitAsync(connection, look, replayBudget, _time, cancellationToken).ConfigureAwait(false)
+                var standby = await UpstreamDetachment.WaitAsync(connection, look, replayBudget, _time, cancellationToken).ConfigureAwait(false)
                     ?? throw Unavailable("could not be sealed: it stopped being a standby");
                 if (await PostgresConnection.ScalarAsync(connection, $"SELECT ({UnreplayedWal.Sql})::text", cancellationToken).ConfigureAwait(false) is { } facts)
                 {
@@ -207,7 +207,7 @@ public sealed partial class LocalPostgresServer
     }
 
     /// <summary>Empties primary_conninfo, but keeps what stood there: only an operator knows its sslmode and the like.</summary>
-    private bool Seal(PostgresAutoConf conf, StandbyLook look)
+    private bool Seal(PostgresAutoConf conf, StandbySnapshot look)
     {
         var text = conf.Get("primary_conninfo") ?? look.ConnectionInfo;
         if (text.Length > 0)

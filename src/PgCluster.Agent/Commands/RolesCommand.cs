@@ -19,12 +19,12 @@ internal static class RolesCommand
         plan.SetAction(async (parsed, cancellationToken) =>
         {
             var path = parsed.GetValue(file)!;
-            var members = path == "-" ? RolePaper.Read(await Console.In.ReadToEndAsync(cancellationToken)) : await RolePaper.ReadFileAsync(path, cancellationToken);
+            var members = path == "-" ? OfflineRolePlan.Read(await Console.In.ReadToEndAsync(cancellationToken)) : await OfflineRolePlan.ReadFileAsync(path, cancellationToken);
             var request = new RoleRequest
             {
                 Voters = parsed.GetValue(voters), StandBys = parsed.GetValue(standBys), Mode = parsed.GetValue(mode), MaxSteps = parsed.GetValue(steps),
             };
-            Print(RolePaper.Plan(members, request, parsed.GetValue(handover)), parsed.GetValue(ConfigurationOptions.Json));
+            Print(OfflineRolePlan.Plan(members, request, parsed.GetValue(handover)), parsed.GetValue(ConfigurationOptions.Json));
             return ExitCodes.Done;
         });
         return new Command("roles", "Looks at the roles of a cluster's members, and adjusts them.") { plan, Adjust() };

@@ -28,14 +28,14 @@ internal sealed class KeptPooler : IAsyncDisposable
         _console = OpenConsole(pooler, time);
         _restart = new PgBouncerRestart(config.Name, pooler.Name, AddressOf(pooler), pooler.User, SecretFile.ReadOrEmpty(pooler.PasswordFile), time);
         _logger = logs.CreateLogger<KeptPooler>();
-        Keeper = new PauseKeeper(pooler.Name, _console, time, logs.CreateLogger<PauseKeeper>());
+        Keeper = new PauseLeases(pooler.Name, _console, time, logs.CreateLogger<PauseLeases>());
         var identity = new PoolerIdentity(config.Name, pooler.Name, pooler.Host, pooler.Port, pooler.Node.Length > 0 ? pooler.Node : null, pooler.Keeper.ToString());
         _probe = new PoolerProbe(identity, _console, Keeper, config.Proxy.PoolerTimeout, time);
     }
 
     public PoolerConfig Config { get; }
 
-    public PauseKeeper Keeper { get; }
+    public PauseLeases Keeper { get; }
 
     public static PgBouncerConsole OpenConsole(PoolerConfig pooler, TimeProvider time) => new(AddressOf(pooler), pooler.User, SecretFile.ReadOrEmpty(pooler.PasswordFile), time);
 
@@ -59,7 +59,7 @@ internal sealed class KeptPooler : IAsyncDisposable
         }
     }
 
-    /// <summary>See <see cref="IPoolerKeeper.DropStraysAsync"/>.</summary>
+    /// <summary>See <see cref="IPoolerAgent.DropStraysAsync"/>.</summary>
     public async Task<int> DropStraysAsync(PrimaryAddress target, CancellationToken cancellationToken)
     {
         await Task.Delay(Grace, _time, cancellationToken).ConfigureAwait(false);
@@ -78,7 +78,7 @@ internal sealed class KeptPooler : IAsyncDisposable
             : strays.Length - left.Count;
     }
 
-    /// <summary>See <see cref="IPoolerKeeper.RestartAsync"/>. No pause meets it: what is asked for meanwhile waits.</summary>
+    /// <summary>See <see cref="IPoolerAgent.RestartAsync"/>. No pause meets it: what is asked for meanwhile waits.</summary>
     public async Task<PoolerRestart> RestartAsync(bool mayDrop, bool planOnly, CancellationToken cancellationToken)
     {
         if (Keeper.Status.Lease is { } lease)

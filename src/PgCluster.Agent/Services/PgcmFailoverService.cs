@@ -23,7 +23,7 @@ internal sealed class PgcmFailoverService(IReadOnlyList<KeptPooler> poolers, IPg
         var created = time.GetUtcNow();
 
         // It means "never" by 0, and here every pause ends.
-        var expiry = request.Expiry == 0 ? PauseKeeper.Longest : TimeSpan.FromSeconds(request.Expiry);
+        var expiry = request.Expiry == 0 ? PauseLeases.Longest : TimeSpan.FromSeconds(request.Expiry);
         try
         {
             await Task.WhenAll(poolers.Select(p => p.Keeper.PauseLegacyAsync(

@@ -66,9 +66,9 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
     /// <inheritdoc/>
     protected override async Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var members = _path is null ? _members : await RolePaper.ReadFileAsync(_path, cancellationToken);
+        var members = _path is null ? _members : await OfflineRolePlan.ReadFileAsync(_path, cancellationToken);
         pipeline.Verbose($"Planning the roles of {members.Count} members on paper.");
-        await pipeline.WriteAsync(RolePaper.Plan(
+        await pipeline.WriteAsync(OfflineRolePlan.Plan(
             members, new RoleRequest { Voters = Voters, StandBys = StandBys, Mode = Mode, MaxSteps = MaxSteps }, Handover));
     }
 
@@ -80,10 +80,10 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
                 _members.Add(member);
                 break;
             case ClusterNode node:
-                _members.Add(RolePaper.Read(node));
+                _members.Add(OfflineRolePlan.Read(node));
                 break;
             case IDictionary table:
-                _members.Add(RolePaper.Read(table.Cast<DictionaryEntry>().Select(e => Field(e.Key.ToString()!, e.Value))));
+                _members.Add(OfflineRolePlan.Read(table.Cast<DictionaryEntry>().Select(e => Field(e.Key.ToString()!, e.Value))));
                 break;
             case object[] several:
                 foreach (var one in several)
@@ -96,7 +96,7 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
                 throw new PgClusterException(
                     Reason.InvalidArgument, $"'{(text.Length > 40 ? text[..40] + "..." : text)}' is text and no member: turn JSON into objects with ConvertFrom-Json, or give a file to -Path");
             default:
-                _members.Add(RolePaper.Read(given.Properties.Select(p => Field(p.Name, p.Value))));
+                _members.Add(OfflineRolePlan.Read(given.Properties.Select(p => Field(p.Name, p.Value))));
                 break;
         }
     }

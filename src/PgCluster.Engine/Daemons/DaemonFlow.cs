@@ -122,7 +122,7 @@ public sealed class DaemonFlow
         }
     }
 
-    private async Task<DaemonSighting> FindAsync(ClusterDaemon daemon, CancellationToken cancellationToken) =>
+    private async Task<SeenDaemon> FindAsync(ClusterDaemon daemon, CancellationToken cancellationToken) =>
         (await _observer.ObserveAsync(cancellationToken).ConfigureAwait(false)).AtWork.FirstOrDefault(s => s.Daemon.IsSameProcessAs(daemon))
         ?? throw new PgClusterException(Reason.PlanStale, string.Create(CultureInfo.InvariantCulture, $"pid {daemon.Pid} on {daemon.Machine} is not at work as {daemon.Name} any more")) { Target = daemon.Name };
 }

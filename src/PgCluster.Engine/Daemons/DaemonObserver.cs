@@ -10,12 +10,12 @@ public sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, Ti
     private readonly string[] _keepers = [.. config.Nodes.Select(n => n.Agent.ToString()).Concat(config.Poolers.Select(p => p.Keeper.ToString())).Distinct(StringComparer.Ordinal)];
 
     /// <summary>Asks all at the same time; who does not answer in time is silent.</summary>
-    public async Task<DaemonCensus> ObserveAsync(CancellationToken cancellationToken)
+    public async Task<DaemonList> ObserveAsync(CancellationToken cancellationToken)
     {
         var answers = await Task.WhenAll(_keepers.Select(keeper => AskAsync(keeper, cancellationToken))).ConfigureAwait(false);
-        return new DaemonCensus(
+        return new DaemonList(
             [
-                .. answers.SelectMany(a => a.Daemons.Select(d => new DaemonSighting(d, a.Keeper)))
+                .. answers.SelectMany(a => a.Daemons.Select(d => new SeenDaemon(d, a.Keeper)))
                     .GroupBy(s => (s.Daemon.Machine, s.Daemon.Name, s.Daemon.Pid, s.Daemon.StartTicks)).Select(same => same.MaxBy(s => s.Daemon.State)!)
                     .OrderBy(s => s.Daemon.Machine, StringComparer.Ordinal).ThenBy(s => s.Daemon.Name, StringComparer.Ordinal).ThenBy(s => s.Daemon.StartedAt),
             ],
@@ -44,10 +44,10 @@ public sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, Ti
 /// <summary>The daemons of a cluster, as far as anybody tells of them.</summary>
 /// <param name="Sightings">Each once, by machine and name.</param>
 /// <param name="Silent">Who did not answer, and why.</param>
-public sealed record DaemonCensus(IReadOnlyList<DaemonSighting> Sightings, IReadOnlyList<PgClusterException> Silent)
+public sealed record DaemonList(IReadOnlyList<SeenDaemon> Sightings, IReadOnlyList<PgClusterException> Silent)
 {
     /// <summary>Those that can be told something: what is left of others is not among them.</summary>
-    public IReadOnlyList<DaemonSighting> AtWork => [.. Sightings.Where(s => s.Daemon.State == DaemonState.Running)];
+    public IReadOnlyList<SeenDaemon> AtWork => [.. Sightings.Where(s => s.Daemon.State == DaemonState.Running)];
 
     /// <summary>Those whose processes are there.</summary>
     public IReadOnlyList<ClusterDaemon> Alive => [.. Sightings.Select(s => s.Daemon).Where(d => d.State is DaemonState.Starting or DaemonState.Running or DaemonState.Draining)];
@@ -56,4 +56,4 @@ public sealed record DaemonCensus(IReadOnlyList<DaemonSighting> Sightings, IRead
 /// <summary>A daemon, and who can tell it something.</summary>
 /// <param name="Daemon">The daemon.</param>
 /// <param name="Keeper">A keeper on its machine.</param>
-public sealed record DaemonSighting(ClusterDaemon Daemon, string Keeper);
+public sealed record SeenDaemon(ClusterDaemon Daemon, string Keeper);

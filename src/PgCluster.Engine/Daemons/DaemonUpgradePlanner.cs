@@ -22,7 +22,7 @@ public static class DaemonUpgradePlanner
     /// <param name="request">What was asked.</param>
     /// <param name="config">The cluster's configuration.</param>
     /// <param name="id">Id of the plan.</param>
-    public static OperationPlan Assess(ClusterView view, DaemonCensus census, DaemonUpgradeRequest request, ClusterConfig config, string id)
+    public static OperationPlan Assess(ClusterView view, DaemonList census, DaemonUpgradeRequest request, ClusterConfig config, string id)
     {
         var chosen = Chosen(census, request).OrderBy(d => Rank(d.Name, view.Primary?.Name)).ThenBy(d => d.Name, StringComparer.Ordinal).ToArray();
         PreflightCheck[] checks =
@@ -52,10 +52,10 @@ public static class DaemonUpgradePlanner
     }
 
     /// <summary>The daemons at work that were asked for.</summary>
-    public static IEnumerable<ClusterDaemon> Chosen(DaemonCensus census, DaemonUpgradeRequest request) =>
+    public static IEnumerable<ClusterDaemon> Chosen(DaemonList census, DaemonUpgradeRequest request) =>
         census.AtWork.Select(s => s.Daemon).Where(d => request.Names is null || request.Names.Contains(d.Name, StringComparer.OrdinalIgnoreCase));
 
-    private static IEnumerable<PreflightCheck> Unknown(DaemonCensus census, DaemonUpgradeRequest request) => (request.Names ?? []).Where(name => census.AtWork.All(s => !string.Equals(s.Daemon.Name, name, StringComparison.OrdinalIgnoreCase))).Select(name => new PreflightCheck(
+    private static IEnumerable<PreflightCheck> Unknown(DaemonList census, DaemonUpgradeRequest request) => (request.Names ?? []).Where(name => census.AtWork.All(s => !string.Equals(s.Daemon.Name, name, StringComparison.OrdinalIgnoreCase))).Select(name => new PreflightCheck(
         "DaemonKnown", CheckStatus.Failed, $"no daemon {name} is at work; there are {string.Join(", ", census.AtWork.Select(s => s.Daemon.Name))}", "name one of these, or start it", Reason.InvalidArgument));
 
     private static PreflightCheck Followable(ClusterDaemon daemon) => daemon.CanBeFollowed

@@ -53,7 +53,7 @@ internal sealed class DaemonUpgradeRun : IAsyncDisposable
         return string.Create(CultureInfo.InvariantCulture, $"pid {old.Pid} has ended; it was last seen with {left} connections");
     }
 
-    private async Task<DaemonSighting> FindAsync(string name, CancellationToken cancellationToken)
+    private async Task<SeenDaemon> FindAsync(string name, CancellationToken cancellationToken)
     {
         var found = (await _observer.ObserveAsync(cancellationToken).ConfigureAwait(false)).AtWork.Where(s => s.Daemon.Name == name).ToArray();
         return found is [var one] ? one : throw new PgClusterException(

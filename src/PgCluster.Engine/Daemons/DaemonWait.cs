@@ -15,7 +15,7 @@ internal sealed class DaemonWait(IClusterPeers peers, DaemonObserver observer, T
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>The process that was started: <see cref="DaemonState.Running"/> after an upgrade, <see cref="DaemonState.Rehearsed"/> after a rehearsal.</returns>
     /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: it came to nothing, and the daemon goes on.</exception>
-    public async Task<ClusterDaemon> StartSuccessorAsync(DaemonSighting sighting, DaemonOrder order, CancellationToken cancellationToken)
+    public async Task<ClusterDaemon> StartSuccessorAsync(SeenDaemon sighting, DaemonOrder order, CancellationToken cancellationToken)
     {
         var (daemon, wanted) = (sighting.Daemon, order.Kind == DaemonOrderKind.Upgrade ? DaemonState.Running : DaemonState.Rehearsed);
         var before = (await observer.ObserveAsync(cancellationToken).ConfigureAwait(false)).Sightings;

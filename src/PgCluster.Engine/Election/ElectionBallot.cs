@@ -44,7 +44,7 @@ public sealed class ElectionBallot
     public StoreEntry? Beat { get; }
 
     /// <summary>What makes void a takeover from a leader that has been silent, when it is heard of all the same.</summary>
-    public StoreCondition StillSilent => Same(StoreKeys.LeaderBeat, Beat);
+    public StoreCondition StillSilent => Same(StoreKeys.LeaderHeartbeat, Beat);
 
     /// <summary>Which database system the cluster is; null when nobody has said so.</summary>
     public ClusterIdentity? Cluster { get; }
@@ -78,7 +78,7 @@ public sealed class ElectionBallot
     {
         // The leader first: what is read after that is at least as new as its absence.
         var leader = await store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false);
-        var beat = store.GetAsync(StoreKeys.LeaderBeat, cancellationToken);
+        var beat = store.GetAsync(StoreKeys.LeaderHeartbeat, cancellationToken);
         var last = store.GetAsync(StoreKeys.LastLeader, cancellationToken);
         var operation = store.GetAsync(StoreKeys.Operation, cancellationToken);
         var synchronous = store.GetAsync(StoreKeys.Synchronous, cancellationToken);
@@ -125,7 +125,7 @@ public sealed class ElectionBallot
         Voters = [.. asked.Where(a => a.Answer.IsCompletedSuccessfully && a.Answer.Result.Report?.Postgres.Role == NodeRole.Standby).Select(a => a.Node.Name)];
         return Verdict = Decide();
 
-        ElectionVerdict Decide() => ElectionPolicy.Decide(new ElectionSituation(
+        ElectionVerdict Decide() => ElectionRule.Decide(new ElectionSituation(
             [.. asked.Select(a =>
             {
                 var (report, silence) = a.Answer.IsCompletedSuccessfully ? a.Answer.Result : (null, "its agent has not answered yet");

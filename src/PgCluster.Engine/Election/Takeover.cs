@@ -13,7 +13,7 @@ internal sealed class Takeover
     // A pooler on a host that is lost does not answer, and the next attempt must not wait for it.
     private static readonly TimeSpan GiveUpBudget = TimeSpan.FromMilliseconds(250);
 
-    private readonly KeeperContacts _contacts;
+    private readonly PoolerConnections _contacts;
     private readonly ClusterConfig _config;
     private readonly TimeProvider _time;
     private readonly NodeConfig _self;
@@ -28,7 +28,7 @@ internal sealed class Takeover
     /// <param name="self">The winner.</param>
     /// <param name="began">When the election began.</param>
     /// <param name="clock">The same as a timestamp.</param>
-    public Takeover(KeeperContacts contacts, ClusterConfig config, TimeProvider time, NodeConfig self, DateTimeOffset began, long clock)
+    public Takeover(PoolerConnections contacts, ClusterConfig config, TimeProvider time, NodeConfig self, DateTimeOffset began, long clock)
     {
         _contacts = contacts;
         _config = config;
@@ -47,7 +47,7 @@ internal sealed class Takeover
         var decided = new OperationDecision(Guid.CreateVersion7(_began).ToString("n"), DecisionState.Promoted, lost.Node, _self.Name);
         Step("vote", string.Join(",", ballot.Verdict!.Candidates.Select(c => c.Node)), TimeSpan.Zero, ballot.Verdict.Evidence);
 
-        var pause = new TakeoverPause(_contacts, _config, _time, lost.Term, $"agent of {_self.Name}");
+        var pause = new PromotionPause(_contacts, _config, _time, lost.Term, $"agent of {_self.Name}");
         pause.Begin();
         var started = _time.GetElapsedTime(_clock);
         Promotion? promotion = null;

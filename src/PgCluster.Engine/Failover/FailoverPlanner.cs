@@ -29,7 +29,7 @@ public static class FailoverPlanner
     {
         var forced = !view.RunningPrimaries.Any();
         var from = forced ? view.PublishedNode : view.Primary;
-        var candidates = CandidatePolicy.Judge(view.Nodes, from, forced, options.MaxLag);
+        var candidates = CandidateRule.Judge(view.Nodes, from, forced, options.MaxLag);
         var target = request.Target ?? candidates.FirstOrDefault(c => c.Eligible)?.Node;
 
         PreflightCheck[] checks =

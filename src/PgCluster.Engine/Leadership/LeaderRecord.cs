@@ -28,13 +28,13 @@ public sealed record LeaderRecord(string Node, int Timeline, string Term, string
 /// </summary>
 /// <param name="Term">The term that beats.</param>
 /// <param name="TtlSeconds">Length of the leader's lease in seconds, as the leader has it.</param>
-public sealed record LeaderBeat(string Term, double TtlSeconds)
+public sealed record LeaderHeartbeat(string Term, double TtlSeconds)
 {
     /// <summary>As JSON, as it stands in the store.</summary>
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.LeaderBeat);
+    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.LeaderHeartbeat);
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
-    public static LeaderBeat? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.LeaderBeat);
+    public static LeaderHeartbeat? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.LeaderHeartbeat);
 }
 
 /// <summary>Value of <c>/last-leader</c>: what outlives the lease, written with it and kept up by the leader.</summary>

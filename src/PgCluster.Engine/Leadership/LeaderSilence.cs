@@ -3,7 +3,7 @@ using PgCluster.Engine.Store;
 namespace PgCluster.Engine.Leadership;
 
 /// <summary>
-/// How long the leader has been silent, by this node's own clock: the time since it first saw the latest <see cref="LeaderBeat"/>. The leader counts from when it sent that beat, which was
+/// How long the leader has been silent, by this node's own clock: the time since it first saw the latest <see cref="LeaderHeartbeat"/>. The leader counts from when it sent that beat, which was
 /// earlier, and has stopped before its lease is over; so has a leader that is not heard of any more. What is here is proof only together with a transaction that fails if there has been another beat.
 /// </summary>
 public sealed class LeaderSilence
@@ -47,7 +47,7 @@ public sealed class LeaderSilence
     private TimeSpan? Until(LeaderRecord leader, LastLeader? last, StoreEntry? beat, Func<LeaderTiming, TimeSpan> length)
     {
         // Nothing stops the server of a leader that is not guarded, so its silence proves nothing.
-        if (beat is null || LeaderBeat.FromJson(beat.Value) is not { } said || said.Term != leader.Term || last is not { Unguarded: false } || last.Term != leader.Term)
+        if (beat is null || LeaderHeartbeat.FromJson(beat.Value) is not { } said || said.Term != leader.Term || last is not { Unguarded: false } || last.Term != leader.Term)
         {
             return null;
         }

@@ -177,7 +177,7 @@ internal sealed class InitializeRun : IAsyncDisposable
         foreach (var name in standbys.Where(_ => _config.Rejoin.Slots))
         {
             if (!primary.Slots.Any(s => s is { Active: true, Logical: false } && s.Name == SlotName.Of(name))
-                && !SlotPolicy.HasForeignSlot((await _peers.Node(name).GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres))
+                && !SlotRule.HasForeignSlot((await _peers.Node(name).GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres))
             {
                 changing.Add(name);
             }

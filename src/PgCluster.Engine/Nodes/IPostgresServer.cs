@@ -78,7 +78,7 @@ public interface IPostgresServer : IAsyncDisposable
     /// </summary>
     /// <param name="replayBudget">How long to wait for the replay of what was received; not reaching its end is no error.</param>
     /// <param name="cancellationToken">Ends the wait for the seal; the standby may or may not be sealed then.</param>
-    Task<SealedStandby> SealAsync(TimeSpan replayBudget, CancellationToken cancellationToken);
+    Task<DetachedStandby> DetachFromUpstreamAsync(TimeSpan replayBudget, CancellationToken cancellationToken);
 
     /// <summary>
     /// SIGKILL to the postmaster and every process of the data directory; returns when all are gone. A killed postmaster alone leaves sessions that go on
@@ -117,7 +117,7 @@ public interface IPostgresServer : IAsyncDisposable
     Task<IReadOnlyList<string>> DropFormerSlotsAsync(CancellationToken cancellationToken);
 
     /// <summary>
-    /// What <see cref="RejoinPolicy"/> decides by: this server, running or not, first, and then the upstream, which has to answer: as a standby asks it
+    /// What <see cref="RejoinRule"/> decides by: this server, running or not, first, and then the upstream, which has to answer: as a standby asks it
     /// (IDENTIFY_SYSTEM), and as the superuser for its timeline's history file.
     /// </summary>
     Task<RejoinSituation> InspectAsync(UpstreamAddress upstream, CancellationToken cancellationToken);

@@ -15,15 +15,15 @@ public sealed class NodeCommands : INodeAgent
 
     private readonly NodeContext _node;
     private readonly NodeLeader _leader;
-    private readonly NodeTakeover _takeover;
+    private readonly NodePromotion _takeover;
     private readonly NodeFailsafe _failsafe;
     private readonly NodeRejoin _rejoin;
-    private readonly RoleKeeper _roles;
+    private readonly RoleLoop _roles;
     private readonly CancellationToken _stopping;
     private Task _deadman = Task.CompletedTask;
 
     internal NodeCommands(
-        NodeContext node, NodeLeader leader, NodeTakeover takeover, NodeFailsafe failsafe, NodeRejoin rejoin, RoleKeeper roles, CancellationToken stopping)
+        NodeContext node, NodeLeader leader, NodePromotion takeover, NodeFailsafe failsafe, NodeRejoin rejoin, RoleLoop roles, CancellationToken stopping)
     {
         _node = node;
         _leader = leader;
@@ -430,7 +430,7 @@ public sealed class NodeCommands : INodeAgent
     {
         var status = _node.Status ?? await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
         var slots = (await _node.ReportOfAsync(upstream.Name, cancellationToken).ConfigureAwait(false))?.Postgres.Slots ?? [];
-        return upstream with { Slot = SlotPolicy.ToStreamThrough(_node.Config, _node.Self.Name, status, slots) };
+        return upstream with { Slot = SlotRule.ToStreamThrough(_node.Config, _node.Self.Name, status, slots) };
     }
 
     /// <summary>

@@ -43,14 +43,14 @@ internal sealed class NodeContext : IDisposable
         Time = time;
         Logger = logger;
         Version = version;
-        Contacts = new KeeperContacts(store, peers, Config, time);
+        Contacts = new PoolerConnections(store, peers, Config, time);
         Keys = new StoreKeys(config.Etcd.PrimaryKey);
         Address = new PrimaryAddress(self.Host, self.Port).ToString();
         Place = $"{machine}:{self.DataDirectory}";
         Report = new ReportKey(self.Name, Place, config.Agent.StateTtl, store);
         History = new NodeHistory(self.Name, config.Name, store, time);
         Silence = new LeaderSilence(time);
-        Seat = new LeaderSeat(self.Name, new LeaderTiming(config.Leader.Ttl), store, guard, time, logger) { Enforced = CrashRule.AnotherMayTakeOver(config, self) };
+        Seat = new LeaderLease(self.Name, new LeaderTiming(config.Leader.Ttl), store, guard, time, logger) { Enforced = CrashRule.AnotherMayTakeOver(config, self) };
     }
 
     public NodeConfig Self { get; }
@@ -64,7 +64,7 @@ internal sealed class NodeContext : IDisposable
     public IClusterPeers Peers { get; }
 
     /// <summary>The keepers of the poolers.</summary>
-    public KeeperContacts Contacts { get; }
+    public PoolerConnections Contacts { get; }
 
     public NodeGuard Guard { get; }
 
@@ -83,7 +83,7 @@ internal sealed class NodeContext : IDisposable
     /// <summary>Where this agent is: its machine's name and the data directory.</summary>
     public string Place { get; }
 
-    public LeaderSeat Seat { get; }
+    public LeaderLease Seat { get; }
 
     /// <summary>What this agent has decided by itself.</summary>
     public NodeHistory History { get; }
@@ -267,7 +267,7 @@ internal sealed class NodeContext : IDisposable
     /// <summary>Where the leader of a look is streamed from, through the slot that it keeps for this node.</summary>
     public UpstreamAddress LeaderOf(NodeSituation situation) => UpstreamOf(situation.Leader!.Node) with
     {
-        Slot = SlotPolicy.ToStreamThrough(Config, Self.Name, situation.Server, situation.LeaderSlots),
+        Slot = SlotRule.ToStreamThrough(Config, Self.Name, situation.Server, situation.LeaderSlots),
     };
 
     /// <summary>host:port of a node, as a standby's status says where it streams from.</summary>

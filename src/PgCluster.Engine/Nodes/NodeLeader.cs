@@ -13,7 +13,7 @@ namespace PgCluster.Engine.Nodes;
 internal sealed class NodeLeader
 {
     private readonly NodeContext _node;
-    private readonly SynchronousKeeper _synchronous;
+    private readonly SynchronousStandbyLoop _synchronous;
 
     // As it was last seen serving, and what commits waited for then: what a crash is judged by.
     private PostgresStatus? _lastAsPrimary;
@@ -23,13 +23,13 @@ internal sealed class NodeLeader
     private readonly List<long> _restarts = [];
 
     // Begun when this leader's server died, and left to whoever takes over.
-    private TakeoverPause? _pause;
+    private PromotionPause? _pause;
 
     // Nobody took over from a leader that stepped aside: it does not do so again before it has been well.
     private bool _steppedAside;
     private Task _stepDown = Task.CompletedTask;
 
-    public NodeLeader(NodeContext node, SynchronousKeeper synchronous)
+    public NodeLeader(NodeContext node, SynchronousStandbyLoop synchronous)
     {
         _node = node;
         _synchronous = synchronous;
@@ -174,9 +174,9 @@ internal sealed class NodeLeader
     }
 
     /// <summary>Lets clients wait for whoever leads after this term.</summary>
-    public TakeoverPause BeginPause(string term)
+    public PromotionPause BeginPause(string term)
     {
-        var pause = new TakeoverPause(_node.Contacts, _node.Config, _node.Time, term, $"agent of {_node.Self.Name}");
+        var pause = new PromotionPause(_node.Contacts, _node.Config, _node.Time, term, $"agent of {_node.Self.Name}");
         pause.Begin();
         return _pause = pause;
     }

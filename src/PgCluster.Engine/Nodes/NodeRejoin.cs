@@ -33,7 +33,7 @@ internal sealed class NodeRejoin
         var began = _node.History.Now;
         var leader = _node.LeaderOf(situation);
         var rules = _node.Config.Rejoin;
-        var plan = RejoinPolicy.Decide(
+        var plan = RejoinRule.Decide(
             await _node.Server.InspectAsync(leader, cancellationToken).ConfigureAwait(false),
             new RejoinOptions { AllowRewind = rules.Rewind, AllowClone = rules.BaseBackup, KeepCopy = rules.KeepCopy });
         _node.StrandedSince = 0;
@@ -72,7 +72,7 @@ internal sealed class NodeRejoin
         }
     }
 
-    /// <summary>What <see cref="RejoinPolicy"/> decides by, and what a new copy would bring over where the upstream says so.</summary>
+    /// <summary>What <see cref="RejoinRule"/> decides by, and what a new copy would bring over where the upstream says so.</summary>
     public async Task<RejoinInspection> InspectAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         var situation = await _node.Server.InspectAsync(upstream, cancellationToken).ConfigureAwait(false);
@@ -96,7 +96,7 @@ internal sealed class NodeRejoin
         }
 
         var situation = await _node.Server.InspectAsync(upstream, cancellationToken).ConfigureAwait(false);
-        var plan = RejoinPolicy.Decide(situation, order.Options);
+        var plan = RejoinRule.Decide(situation, order.Options);
         return order.Against(plan) is { } against
             ? throw new PgClusterException(Reason.PlanStale, $"{_node.Self.Name}: {against}") { Target = _node.Self.Name }
             : await BringBackAsync(plan, upstream, order.MayClone, situation.Node.HasData, cancellationToken).ConfigureAwait(false);

@@ -3,7 +3,7 @@ using PgCluster.Engine.Rejoin;
 namespace PgCluster.Engine.Nodes;
 
 /// <summary>
-/// Keeps a node's physical slots as <see cref="SlotPolicy"/> has them, so that no standby falls off a leader it has yet to meet, and has the logical ones go along with the primary's role
+/// Keeps a node's physical slots as <see cref="SlotRule"/> has them, so that no standby falls off a leader it has yet to meet, and has the logical ones go along with the primary's role
 /// (<see cref="LogicalSlots"/>).
 /// </summary>
 internal sealed class NodeSlots
@@ -29,7 +29,7 @@ internal sealed class NodeSlots
     /// <param name="cancellationToken">Ends it.</param>
     public async Task TurnAsync(PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, CancellationToken cancellationToken)
     {
-        var kept = SlotPolicy.Kept(_node.Config, _node.Self.Name, server, _givenUp);
+        var kept = SlotRule.Kept(_node.Config, _node.Self.Name, server, _givenUp);
         foreach (var node in _node.Config.Nodes.Where(n => n.Name != _node.Self.Name && _node.Config.Rejoin.Slots))
         {
             if (kept.Contains(node.Name))
@@ -44,7 +44,7 @@ internal sealed class NodeSlots
 
         try
         {
-            if (SlotPolicy.Differ(server, kept))
+            if (SlotRule.Differ(server, kept))
             {
                 await _node.Server.EnsureSlotsAsync(kept, cancellationToken).ConfigureAwait(false);
             }

@@ -15,7 +15,7 @@ namespace PgCluster.Engine.Nodes;
 
 /// <summary>
 /// The agent of one node, manager native: watches its server and who leads, publishes the node's state and, as the leader, its
-/// address, and does what <see cref="NodeDecider"/> says.
+/// address, and does what <see cref="NodeRule"/> says.
 /// </summary>
 public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
 {
@@ -26,7 +26,7 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
 
     private readonly NodeContext _node;
     private readonly NodeLeader _leader;
-    private readonly NodeTakeover _takeover;
+    private readonly NodePromotion _takeover;
     private readonly NodeFailsafe _failsafe;
     private readonly NodeRejoin _rejoin;
     private readonly NodeSlots _slots;
@@ -34,7 +34,7 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
     private readonly NodeSuspicion _suspicion;
     private readonly RedirectSettler _redirects;
     private readonly RoleWatch _roleWatch;
-    private readonly RoleKeeper _roles;
+    private readonly RoleLoop _roles;
     private readonly CancellationTokenSource _stopping = new();
 
     // An agent before this one may have died between a new copy and the removal of the old one.
@@ -70,11 +70,11 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
         var config = membership.Config;
         _node = new NodeContext(self, membership, server, store, peers, consensus, guard, time, logger, version, machine);
         _roleWatch = new RoleWatch(store, config.Agent.KeyRetryInterval, time, logger);
-        _roles = new RoleKeeper(_node, _roleWatch, hook);
-        var synchronous = new SynchronousKeeper(self, config, server, store, _node.IsHealthy, _node.IsSuspended, _roleWatch.IsVoter, time, logger);
+        _roles = new RoleLoop(_node, _roleWatch, hook);
+        var synchronous = new SynchronousStandbyLoop(self, config, server, store, _node.IsHealthy, _node.IsSuspended, _roleWatch.IsVoter, time, logger);
         _leader = new NodeLeader(_node, synchronous);
         _failsafe = new NodeFailsafe(_node);
-        _takeover = new NodeTakeover(_node, _leader, _failsafe, synchronous);
+        _takeover = new NodePromotion(_node, _leader, _failsafe, synchronous);
         _rejoin = new NodeRejoin(_node);
         _slots = new NodeSlots(_node);
         _advice = new NodeAdvice(_node);
@@ -171,10 +171,10 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
         }
     }
 
-    /// <summary>See <see cref="LeaderSeat.AwaitRelief"/>; when <see cref="RunAsync"/> has ended, and before the next agent can begin.</summary>
+    /// <summary>See <see cref="LeaderLease.AwaitRelief"/>; when <see cref="RunAsync"/> has ended, and before the next agent can begin.</summary>
     public void AwaitRelief() => _node.Seat.AwaitRelief();
 
-    /// <summary>See <see cref="LeaderSeat.UntilRelievedAsync"/>.</summary>
+    /// <summary>See <see cref="LeaderLease.UntilRelievedAsync"/>.</summary>
     public Task UntilRelievedAsync() => _node.Seat.UntilRelievedAsync();
 
     /// <summary>Withdraws the node's report from the store. The server stays as it is, and for the rest of its lease a leader stays the leader.</summary>
@@ -230,7 +230,7 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
             await refresh.ConfigureAwait(false);
             var situation = await look.ConfigureAwait(false);
             _node.LeaderlessSince = situation.Leader is not null ? 0 : _node.LeaderlessSince == 0 ? _node.Time.GetTimestamp() : _node.LeaderlessSince;
-            var action = NodeDecider.Decide(situation);
+            var action = NodeRule.Decide(situation);
             if (action is not (NodeAction.Wait or NodeAction.LeaveAlone))
             {
                 // Ahead of time: a takeover must not wait for a process to start.
@@ -425,7 +425,7 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
         var publishedEntry = _node.Store.GetAsync(_node.Keys.Primary, cancellationToken);
         var decisionEntry = _node.Store.GetAsync(StoreKeys.Operation, cancellationToken);
         var lastEntry = _node.Store.GetAsync(StoreKeys.LastLeader, cancellationToken);
-        var beatEntry = _node.Store.GetAsync(StoreKeys.LeaderBeat, cancellationToken);
+        var beatEntry = _node.Store.GetAsync(StoreKeys.LeaderHeartbeat, cancellationToken);
         var suspension = Suspension.HoldsAsync(_node.Store, _node.Time, cancellationToken);
         var held = _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken);
         var suspendedNodes = NodeSuspensions.KeepAsync(_node.Store, _node.Time, cancellationToken);
@@ -545,7 +545,7 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
 
     /// <summary>Hears the leader's beats as they come: a look hears them late.</summary>
     private Task WatchBeatAsync(CancellationToken cancellationToken) => WatchAsync(
-        StoreKeys.LeaderBeat, false,
+        StoreKeys.LeaderHeartbeat, false,
         seen =>
         {
             if (seen is StoreEvent.Put beat)

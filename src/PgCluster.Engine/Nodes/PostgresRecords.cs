@@ -37,7 +37,7 @@ public sealed record UpstreamAddress(string Name, string Host, int Port, string?
 /// <param name="Timeline">Timeline it received last.</param>
 /// <param name="ReceivedLsn">Where what it has on disk ends: nothing beyond was or will be acknowledged by it.</param>
 /// <param name="ReplayedLsn">Where its replay stood when the budget ended or nothing was left to replay.</param>
-public sealed record SealedStandby(int Timeline, Lsn ReceivedLsn, Lsn ReplayedLsn);
+public sealed record DetachedStandby(int Timeline, Lsn ReceivedLsn, Lsn ReplayedLsn);
 
 /// <summary>What a rewind or a clone did.</summary>
 /// <param name="Changed">False when pg_rewind found nothing to take back.</param>
@@ -117,7 +117,7 @@ public sealed record PostgresStatus
     public IReadOnlyList<PendingSetting> PendingSettings { get; init; } = [];
 
     /// <summary>
-    /// The settings that a standby must have at least as large as its primary, else it stops replaying: see <see cref="Restart.RestartOrder"/>.
+    /// The settings that a standby must have at least as large as its primary, else it stops replaying: see <see cref="Restart.RestartRule"/>.
     /// </summary>
     public IReadOnlyDictionary<string, long> HotStandbyLimits { get; init; } = new Dictionary<string, long>();
 

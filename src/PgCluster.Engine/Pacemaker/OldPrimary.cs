@@ -20,12 +20,12 @@ internal sealed class OldPrimary(PacemakerContext node)
     /// <summary>Whether there is something to do here.</summary>
     /// <param name="look">What Pacemaker says.</param>
     /// <param name="own">The server of this node.</param>
-    public bool IsDue(PacemakerLook look, PostgresStatus own) =>
+    public bool IsDue(PacemakerSnapshot look, PostgresStatus own) =>
         look is { Roles.Primary: { } primary, Report.InMaintenance: false } && primary.Node.Name != node.Self.Name && own.PostmasterPid == 0 && (look.Report.LockFile || _owesRefresh)
         && look.Report.Of(node.Self.Name) is { IsOnline: true, InStandby: false };
 
     /// <summary>Does it when it is due. Says once why it cannot be done.</summary>
-    public async Task TurnAsync(PacemakerLook look, PostgresStatus own, CancellationToken cancellationToken)
+    public async Task TurnAsync(PacemakerSnapshot look, PostgresStatus own, CancellationToken cancellationToken)
     {
         if (_mayHaveFailed && look.Roles is { } roles && own is { Role: NodeRole.Standby, State: NodeState.Running })
         {
@@ -70,7 +70,7 @@ internal sealed class OldPrimary(PacemakerContext node)
         var proven = "no lock file was in the way";
         if (node.Pacemaker.HasLockFile(roles.Resource.TemporaryDirectory))
         {
-            var plan = RejoinPolicy.Decide(await node.Server.InspectAsync(upstream, cancellationToken).ConfigureAwait(false), new RejoinOptions());
+            var plan = RejoinRule.Decide(await node.Server.InspectAsync(upstream, cancellationToken).ConfigureAwait(false), new RejoinOptions());
             if (plan.Method != RejoinMethod.Follow)
             {
                 throw new PgClusterException(Reason.NodeNeeded, $"{node.Self.Name} cannot just follow {upstream.Name}: {plan.Why}; Repair-PgClusterNode brings it back") { Target = node.Self.Name };

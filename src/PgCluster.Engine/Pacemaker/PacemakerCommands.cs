@@ -15,12 +15,12 @@ public sealed class PacemakerCommands : INodeAgent, IPacemakerAgent
 
     private readonly PacemakerContext _node;
     private readonly PacemakerPublisher _publisher;
-    private readonly PacemakerDebts _debts;
+    private readonly PendingCleanups _debts;
     private readonly OldPrimary _oldPrimary;
     private readonly PacemakerRejoin _rejoin;
     private readonly SemaphoreSlim _gate;
 
-    internal PacemakerCommands(PacemakerContext node, PacemakerPublisher publisher, PacemakerDebts debts, OldPrimary oldPrimary, SemaphoreSlim gate)
+    internal PacemakerCommands(PacemakerContext node, PacemakerPublisher publisher, PendingCleanups debts, OldPrimary oldPrimary, SemaphoreSlim gate)
     {
         (_node, _publisher, _debts, _oldPrimary, _gate) = (node, publisher, debts, oldPrimary, gate);
         _rejoin = new PacemakerRejoin(node, debts, oldPrimary);
@@ -82,7 +82,7 @@ public sealed class PacemakerCommands : INodeAgent, IPacemakerAgent
         var roles = await MovableAsync(target, cancellationToken).ConfigureAwait(false);
         PacemakerLog.Moving(_node.Logger, target, operation.Id);
         await _debts.DoAsync(
-            new PacemakerDebt(PacemakerDebtKind.Move, roles.Resource.Group!, operation.LockKey, operation.LockRevision),
+            new PendingCleanup(CleanupKind.Move, roles.Resource.Group!, operation.LockKey, operation.LockRevision),
             ct => _node.Pacemaker.MoveAsync(roles.Resource.Group!, target, _node.Config.Failover.PauseExpiry, ct), cancellationToken).ConfigureAwait(false);
     }
 
@@ -122,14 +122,14 @@ public sealed class PacemakerCommands : INodeAgent, IPacemakerAgent
     public async Task ClearMoveAsync(CancellationToken cancellationToken)
     {
         var roles = await _node.RolesAsync(cancellationToken).ConfigureAwait(false);
-        await _debts.TakeBackAsync(new PacemakerDebt(PacemakerDebtKind.Move, roles.Resource.Group!, "", 0), cancellationToken).ConfigureAwait(false);
+        await _debts.TakeBackAsync(new PendingCleanup(CleanupKind.Move, roles.Resource.Group!, "", 0), cancellationToken).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
     public async Task SetStandbyAsync(OperationToken operation, string node, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        await _debts.DoAsync(new PacemakerDebt(PacemakerDebtKind.Standby, node, StoreKeys.SuspendedNodes + node, 0), cancellationToken).ConfigureAwait(false);
+        await _debts.DoAsync(new PendingCleanup(CleanupKind.Standby, node, StoreKeys.SuspendedNodes + node, 0), cancellationToken).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
@@ -260,7 +260,7 @@ public sealed class PacemakerCommands : INodeAgent, IPacemakerAgent
     }
 
     /// <summary>A promotion that Pacemaker will not bring about is not waited for.</summary>
-    private static void RefuseHopeless(PacemakerLook look, string node)
+    private static void RefuseHopeless(PacemakerSnapshot look, string node)
     {
         if (look.Roles?.Servers.FirstOrDefault(s => s.Node.Name == node) is { } server && server.Failures.TryGetValue("promote", out var failures))
         {

@@ -11,7 +11,7 @@ internal sealed class PacemakerContext : IDisposable
 {
     private readonly SemaphoreSlim _wake = new(0, 1);
     private volatile PostgresStatus? _status;
-    private volatile PacemakerLook? _look;
+    private volatile PacemakerSnapshot? _look;
 
     public PacemakerContext(
         NodeConfig self, ClusterConfig config, IPostgresServer server, IServerProbe servers, IPacemaker pacemaker, IClusterStore store, TimeProvider time, ILogger logger, string version, string machine)
@@ -54,7 +54,7 @@ internal sealed class PacemakerContext : IDisposable
     public PostgresStatus? Status => _status;
 
     /// <summary>Pacemaker as last seen; null before the first look.</summary>
-    public PacemakerLook? Seen => _look;
+    public PacemakerSnapshot? Seen => _look;
 
     /// <summary>The nodes out of service, as last read.</summary>
     public IReadOnlyDictionary<string, NodeSuspension> SuspendedNodes { get; set; } = new Dictionary<string, NodeSuspension>();
@@ -63,8 +63,8 @@ internal sealed class PacemakerContext : IDisposable
     public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken) => _status = await Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
 
     /// <summary>Looks at Pacemaker.</summary>
-    public async Task<PacemakerLook> LookAsync(CancellationToken cancellationToken) =>
-        _look = await PacemakerLook.TakeAsync(Pacemaker, Config.Pacemaker, cancellationToken).ConfigureAwait(false);
+    public async Task<PacemakerSnapshot> LookAsync(CancellationToken cancellationToken) =>
+        _look = await PacemakerSnapshot.TakeAsync(Pacemaker, Config.Pacemaker, cancellationToken).ConfigureAwait(false);
 
     /// <summary>Looks at Pacemaker for an order, which needs the roles.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NoQuorum"/>, <see cref="Reason.PacemakerUnavailable"/>.</exception>

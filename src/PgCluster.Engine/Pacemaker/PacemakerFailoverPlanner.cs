@@ -52,7 +52,7 @@ internal static class PacemakerFailoverPlanner
     /// <summary>As for any planned failover, and Pacemaker has to have the node as the synchronous standby.</summary>
     private static IReadOnlyList<CandidateVerdict> Candidates(ClusterView view, FailoverConfig options)
     {
-        var judged = CandidatePolicy.Judge([.. view.Nodes.Select(n => AsFarAsKnown(view, n))], view.Primary, false, options.MaxLag).Select(c => Told(view, c)).Select(c => view.Pacemaker?.Of(c.Node) is { } member && member.SyncState == SyncState.Sync
+        var judged = CandidateRule.Judge([.. view.Nodes.Select(n => AsFarAsKnown(view, n))], view.Primary, false, options.MaxLag).Select(c => Told(view, c)).Select(c => view.Pacemaker?.Of(c.Node) is { } member && member.SyncState == SyncState.Sync
             ? c
             : new CandidateVerdict(c.Node, false, 0, [.. c.Eligible ? [] : c.Reasons, $"Pacemaker does not have it as the synchronous standby: {view.Pacemaker?.Of(c.Node)?.Evidence ?? "nothing is known of it there"}"])).ToArray();
         return [.. judged.Where(c => c.Eligible), .. judged.Where(c => !c.Eligible)];

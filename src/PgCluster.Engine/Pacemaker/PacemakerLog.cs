@@ -21,10 +21,10 @@ internal static partial class PacemakerLog
     public static partial void Moving(ILogger logger, string target, string operation);
 
     [LoggerMessage(2106, LogLevel.Warning, "Taken back in Pacemaker: {Kind} {Target}, because {While} is gone")]
-    public static partial void TakenBack(ILogger logger, PacemakerDebtKind kind, string target, string @while);
+    public static partial void TakenBack(ILogger logger, CleanupKind kind, string target, string @while);
 
     [LoggerMessage(2107, LogLevel.Information, "Done in Pacemaker: {Kind} {Target}, while {While} stands")]
-    public static partial void Mirrored(ILogger logger, PacemakerDebtKind kind, string target, string @while);
+    public static partial void Mirrored(ILogger logger, CleanupKind kind, string target, string @while);
 
     [LoggerMessage(2108, LogLevel.Warning, "The lock file of an old primary was removed, and Pacemaker starts the server behind {Primary}: {Why}")]
     public static partial void LockFileRemoved(ILogger logger, string primary, string why);

@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Pacemaker;
 /// <summary>
 /// Brings a node's server back as a standby where that takes more than a start: what only it has is taken back, or it starts from a new copy. Pacemaker runs nothing on the node meanwhile, and starts the server at the end.
 /// </summary>
-internal sealed class PacemakerRejoin(PacemakerContext node, PacemakerDebts debts, OldPrimary oldPrimary)
+internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups debts, OldPrimary oldPrimary)
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
 
@@ -21,7 +21,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PacemakerDebts debt
         }
 
         var situation = await node.Server.InspectAsync(upstream, cancellationToken).ConfigureAwait(false);
-        var plan = RejoinPolicy.Decide(situation, order.Options);
+        var plan = RejoinRule.Decide(situation, order.Options);
         RefuseIdle(node.Seen!.Report);
         if (order.Against(plan) is { } against)
         {
@@ -35,7 +35,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PacemakerDebts debt
         }
 
         PacemakerLog.Rejoining(node.Logger, upstream.Name, plan.Method, plan.Why);
-        var standby = new PacemakerDebt(PacemakerDebtKind.Standby, node.Self.Name, operation.LockKey, operation.LockRevision);
+        var standby = new PendingCleanup(CleanupKind.Standby, node.Self.Name, operation.LockKey, operation.LockRevision);
         await debts.DoAsync(standby, cancellationToken).ConfigureAwait(false);
         try
         {
@@ -51,7 +51,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PacemakerDebts debt
     }
 
     private async Task<RejoinOutcome> ComeBackAsync(
-        RejoinPlan plan, UpstreamAddress upstream, bool mayClone, PgsqlResource resource, PacemakerDebt standby, CancellationToken cancellationToken)
+        RejoinPlan plan, UpstreamAddress upstream, bool mayClone, PgsqlResource resource, PendingCleanup standby, CancellationToken cancellationToken)
     {
         if (plan.Method == RejoinMethod.Rewind && await RewindAsync(plan, upstream, mayClone, resource, cancellationToken).ConfigureAwait(false) is { } rewound)
         {
@@ -79,7 +79,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PacemakerDebts debt
         }
     }
 
-    private async Task StartAsync(PgsqlResource resource, PacemakerDebt standby, CancellationToken cancellationToken)
+    private async Task StartAsync(PgsqlResource resource, PendingCleanup standby, CancellationToken cancellationToken)
     {
         node.Pacemaker.RemoveLockFile(resource.TemporaryDirectory);
         await debts.TakeBackAsync(standby, cancellationToken).ConfigureAwait(false);

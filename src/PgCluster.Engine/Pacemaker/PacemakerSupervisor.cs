@@ -16,7 +16,7 @@ public sealed class PacemakerSupervisor : INodeWatch, IAsyncDisposable
 {
     private readonly PacemakerContext _node;
     private readonly PacemakerPublisher _publisher;
-    private readonly PacemakerDebts _debts;
+    private readonly PendingCleanups _debts;
     private readonly OldPrimary _oldPrimary;
     private readonly RedirectSettler _redirects;
     private readonly SemaphoreSlim _gate = new(1, 1);
@@ -40,7 +40,7 @@ public sealed class PacemakerSupervisor : INodeWatch, IAsyncDisposable
         ArgumentNullException.ThrowIfNull(config);
         _node = new PacemakerContext(self, config, server, servers, pacemaker, store, time, logger, version, machine);
         _publisher = new PacemakerPublisher(_node);
-        _debts = new PacemakerDebts(_node);
+        _debts = new PendingCleanups(_node);
         _oldPrimary = new OldPrimary(_node);
 
         // Until then a pause of the redirect's client may still be held.
@@ -154,7 +154,7 @@ public sealed class PacemakerSupervisor : INodeWatch, IAsyncDisposable
     }
 
     /// <summary>Says who is what when that has changed.</summary>
-    private void Say(PacemakerLook look)
+    private void Say(PacemakerSnapshot look)
     {
         var what = look.Report.Error ?? $"{look.Report.Primary} {look.Report.Synchronous}";
         if (what == _said)

@@ -34,7 +34,7 @@ internal sealed class PoolerGroup
     }
 
     /// <summary>The keeper of one.</summary>
-    public IPoolerKeeper Keeper(string pooler) => _peers.Pooler(pooler, _keepers.TryGetValue(pooler, out var keeper) ? keeper : throw new PgClusterException(
+    public IPoolerAgent Keeper(string pooler) => _peers.Pooler(pooler, _keepers.TryGetValue(pooler, out var keeper) ? keeper : throw new PgClusterException(
         Reason.PoolerNotFound, $"no pooler is named {pooler}") { Target = pooler });
 
     /// <summary>Pauses them under leases of that id, within the budgets of a failover.</summary>

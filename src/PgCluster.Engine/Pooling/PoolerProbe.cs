@@ -10,7 +10,7 @@ public sealed class PoolerProbe
 
     private readonly PoolerIdentity _identity;
     private readonly IPoolerConsole _console;
-    private readonly PauseKeeper _keeper;
+    private readonly PauseLeases _keeper;
     private readonly TimeSpan _timeout;
     private readonly TimeProvider _time;
 
@@ -20,7 +20,7 @@ public sealed class PoolerProbe
     /// <param name="keeper">Who keeps its pauses.</param>
     /// <param name="timeout">How long the console may take.</param>
     /// <param name="timeProvider">Clock of the timeout.</param>
-    public PoolerProbe(PoolerIdentity identity, IPoolerConsole console, PauseKeeper keeper, TimeSpan timeout, TimeProvider timeProvider)
+    public PoolerProbe(PoolerIdentity identity, IPoolerConsole console, PauseLeases keeper, TimeSpan timeout, TimeProvider timeProvider)
     {
         _identity = identity;
         _console = console;

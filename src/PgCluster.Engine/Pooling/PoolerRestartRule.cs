@@ -29,7 +29,7 @@ public static class PoolerRestartRule
     /// <param name="pooler">Its name.</param>
     /// <param name="look">What its console says.</param>
     /// <param name="mayDrop">Whether clients that cannot be handed over may be dropped.</param>
-    public static PgClusterException? ObjectionOf(string pooler, PoolerLook look, bool mayDrop)
+    public static PgClusterException? ObjectionOf(string pooler, PoolerSnapshot look, bool mayDrop)
     {
         var paused = look.Databases.Where(d => d.Paused).Select(d => d.Name).ToArray();
         var lost = look.Setting("track_extra_parameters").Split([',', ' '], StringSplitOptions.RemoveEmptyEntries).Except(HandedOver, StringComparer.OrdinalIgnoreCase).ToArray();
@@ -51,7 +51,7 @@ public static class PoolerRestartRule
     }
 
     /// <summary>Why not while clients wait: PgBouncer hands over who has a connection to a server or wants none, and drops the others after a while.</summary>
-    public static PgClusterException Busy(string pooler, PoolerLook look) => Refusal(pooler, string.Create(
+    public static PgClusterException Busy(string pooler, PoolerSnapshot look) => Refusal(pooler, string.Create(
         CultureInfo.InvariantCulture,
         $"{look.Waiting} of its clients wait for a connection to a server all the time, and PgBouncer does not hand those over: try it again when it is less busy, or raise default_pool_size"));
 
@@ -60,7 +60,7 @@ public static class PoolerRestartRule
     /// <param name="look">What its console says.</param>
     /// <param name="process">Its process.</param>
     /// <param name="keeper">The process that would start the new one.</param>
-    public static PgClusterException? ObjectionOf(string pooler, PoolerLook look, PoolerProcess process, PoolerProcess keeper)
+    public static PgClusterException? ObjectionOf(string pooler, PoolerSnapshot look, PoolerProcess process, PoolerProcess keeper)
     {
         if (process.Unit.Length > 0 && process.Unit != keeper.Unit)
         {
@@ -99,7 +99,7 @@ public static class PoolerRestartRule
     }
 
     /// <summary>What the new process has otherwise: "name: before -> now".</summary>
-    public static IReadOnlyList<string> Changes(PoolerLook before, PoolerLook after) =>
+    public static IReadOnlyList<string> Changes(PoolerSnapshot before, PoolerSnapshot after) =>
     [
         .. Differences(Databases(before), Databases(after)).Select(d => "database " + d),
         .. Differences(before.Settings, after.Settings),
@@ -108,7 +108,7 @@ public static class PoolerRestartRule
     /// <summary>The error of a restart that has changed nothing.</summary>
     public static PgClusterException Refusal(string pooler, string why) => new(Reason.PreflightFailed, $"PgBouncer of {pooler} cannot be restarted under its clients: {why}.") { Target = pooler };
 
-    private static IEnumerable<KeyValuePair<string, string>> Databases(PoolerLook look) => look.Databases.Where(d => !d.IsConsole)
+    private static IEnumerable<KeyValuePair<string, string>> Databases(PoolerSnapshot look) => look.Databases.Where(d => !d.IsConsole)
         .Select(d => KeyValuePair.Create(d.Name, string.Create(CultureInfo.InvariantCulture, $"{d.Host ?? "socket"}:{d.Port}/{d.Database}")));
 
     private static IEnumerable<string> Differences(IEnumerable<KeyValuePair<string, string>> before, IEnumerable<KeyValuePair<string, string>> after)
@@ -124,7 +124,7 @@ public static class PoolerRestartRule
 }
 
 /// <summary>What a PgBouncer's console says of everything that a new process has to take over.</summary>
-public sealed record PoolerLook
+public sealed record PoolerSnapshot
 {
     /// <summary>PgBouncer's version.</summary>
     public required string Version { get; init; }

@@ -14,7 +14,7 @@ public static class ReadinessRule
     /// <param name="look">What was found.</param>
     /// <param name="name">The node.</param>
     /// <param name="condition">What it is to be.</param>
-    public static NodeReadiness Judge(ReadinessLook look, string name, NodeCondition condition)
+    public static NodeReadiness Judge(ReadinessSnapshot look, string name, NodeCondition condition)
     {
         ArgumentNullException.ThrowIfNull(look);
         if (look.View.Nodes.FirstOrDefault(n => n.Name == name) is not { } node)
@@ -26,7 +26,7 @@ public static class ReadinessRule
         return new NodeReadiness(name, [.. missing.OfType<string>()]);
     }
 
-    private static string? Role(ReadinessLook look, NodeObservation node)
+    private static string? Role(ReadinessSnapshot look, NodeObservation node)
     {
         var view = look.View;
         var leads = look.Manager == ClusterManager.Native ? view.Leader?.Node : view.Primary?.Name;
@@ -73,7 +73,7 @@ public static class ReadinessRule
     private static string? Service(NodeObservation node) => node.Node.Suspended is { } suspended ? $"it is {suspended}" : null;
 
     /// <summary>A node whose agent does not answer is seen so by the observers too: said once.</summary>
-    private static string? Health(ReadinessLook look, NodeObservation node) => (node.Postgres, look.Consensus) switch
+    private static string? Health(ReadinessSnapshot look, NodeObservation node) => (node.Postgres, look.Consensus) switch
     {
         (null, _) => null,
         (_, null) => look.View.Store.HasQuorum ? "what the observers see is not known" : null,
@@ -90,4 +90,4 @@ public static class ReadinessRule
 /// <param name="Manager">What holds the cluster together: who says which node is the primary.</param>
 /// <param name="View">The cluster.</param>
 /// <param name="Consensus">What the observers agree on; null when that is not known.</param>
-public sealed record ReadinessLook(ClusterManager Manager, ClusterView View, ConsensusView? Consensus);
+public sealed record ReadinessSnapshot(ClusterManager Manager, ClusterView View, ConsensusView? Consensus);

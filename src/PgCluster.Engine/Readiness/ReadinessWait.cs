@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Readiness;
 /// <summary>Looks again and again until all nodes that are waited for are ready in one and the same look.</summary>
 /// <param name="look">Looks at the cluster.</param>
 /// <param name="time">The clock.</param>
-public sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessLook>> look, TimeProvider time)
+public sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapshot>> look, TimeProvider time)
 {
     /// <summary>The longest wait.</summary>
     public static readonly TimeSpan Longest = TimeSpan.FromDays(7);

@@ -41,7 +41,7 @@ public static class RepairPlanner
     /// <param name="id">Id of the plan.</param>
     public static RepairPlan Assess(ClusterView view, RepairRequest request, RejoinInspection found, FailoverConfig options, string id)
     {
-        var decided = RejoinPolicy.Decide(found.Situation, RejoinOrder.OptionsOf(request.Method, request.KeepCopy));
+        var decided = RejoinRule.Decide(found.Situation, RejoinOrder.OptionsOf(request.Method, request.KeepCopy));
         var leader = view.Primary!.Name;
         PreflightCheck[] checks =
         [

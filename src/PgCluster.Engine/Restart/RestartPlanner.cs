@@ -18,7 +18,7 @@ public static class RestartPlanner
     {
         var asked = request.Nodes ?? [.. view.Nodes.Select(n => n.Name)];
         var chosen = view.Nodes.Where(n => asked.Contains(n.Name) && (!request.PendingOnly || n.Node.PendingRestart)).ToArray();
-        var sequence = RestartOrder.Decide(
+        var sequence = RestartRule.Decide(
             [.. view.Nodes.Where(n => n.Postgres is not null).Select(n => new RestartNode(
                 n.Name, n.Name == view.Primary?.Name, n.Node.SyncState is SyncState.Sync or SyncState.Quorum, n.Postgres!.HotStandbyLimits, n.Postgres.PendingSettings))],
             [.. chosen.Select(n => n.Name)]);

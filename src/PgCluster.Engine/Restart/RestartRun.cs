@@ -43,7 +43,7 @@ internal sealed class RestartRun : IAsyncDisposable
     private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("the recheck comes first");
 
     // The takeover of this term would pause under the same id: should the primary not come back, whoever takes over finds clients waiting, and lets them go on.
-    private string PauseId => TakeoverPause.LeaseOf(_leader?.Term ?? throw new InvalidOperationException("the recheck comes first"));
+    private string PauseId => PromotionPause.LeaseOf(_leader?.Term ?? throw new InvalidOperationException("the recheck comes first"));
 
     public IReadOnlyList<OperationStep> Steps() => [.. _plan.Steps.Select(step => step.Name switch
     {

@@ -11,7 +11,7 @@ namespace PgCluster.Engine.Roles;
 /// another, another domain is a hint, and weight, which is the administrator's word on where the primary should be, goes before it: <see cref="InPlaceOf"/>. What is left to replay is less
 /// than either: within the limits that candidates have to keep it is the noise of the moment.
 /// </remarks>
-public sealed class NodePreference : IComparer<NodeMerits>
+public sealed class NodePreference : IComparer<RankingKey>
 {
     private readonly HashSet<string> _covered;
     private readonly bool _spreads;
@@ -34,10 +34,10 @@ public sealed class NodePreference : IComparer<NodeMerits>
     public bool IsElsewhere(string domain) => !_covered.Contains(domain);
 
     /// <inheritdoc/>
-    public int Compare(NodeMerits x, NodeMerits y) => Compare(Stand(x), Stand(y));
+    public int Compare(RankingKey x, RankingKey y) => Compare(Stand(x), Stand(y));
 
     /// <summary>Merits with what the order would have to find out of them at each comparison.</summary>
-    internal Standing Stand(NodeMerits merits) => new(merits, IsElsewhere(merits.FailureDomain));
+    internal Standing Stand(RankingKey merits) => new(merits, IsElsewhere(merits.FailureDomain));
 
     /// <summary>The order of two nodes.</summary>
     internal int Compare(Standing x, Standing y) => Decide(x, y, out _);
@@ -45,7 +45,7 @@ public sealed class NodePreference : IComparer<NodeMerits>
     /// <summary>What put one node before another, in words.</summary>
     /// <param name="first">The one that was taken.</param>
     /// <param name="second">The one that was not.</param>
-    public string Why(NodeMerits first, NodeMerits second)
+    public string Why(RankingKey first, RankingKey second)
     {
         _ = Decide(Stand(first), Stand(second), out var by);
         return by switch
@@ -126,7 +126,7 @@ public sealed class NodePreference : IComparer<NodeMerits>
     };
 
     /// <summary>A node's merits, and whether its failure domain is another than those covered.</summary>
-    internal readonly record struct Standing(NodeMerits Merits, bool IsElsewhere);
+    internal readonly record struct Standing(RankingKey Merits, bool IsElsewhere);
 
     private enum Criterion
     {
@@ -144,7 +144,7 @@ public sealed class NodePreference : IComparer<NodeMerits>
 /// <param name="Name">The node's name.</param>
 /// <param name="FailureDomain">Rack, zone or site; a node without one is a domain of its own.</param>
 /// <param name="Weight">The administrator's preference; higher is taken first.</param>
-public readonly record struct NodeMerits(string Name, string FailureDomain, int Weight)
+public readonly record struct RankingKey(string Name, string FailureDomain, int Weight)
 {
     /// <summary>Timeline of its latest record, where WAL is at stake.</summary>
     public int Timeline { get; init; }

@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace PgCluster.Engine.Roles;
 
-/// <summary>Follows <see cref="RoleDecider"/> on paper until nothing is left to do, and says of each member why it ends where it does.</summary>
+/// <summary>Follows <see cref="RoleRule"/> on paper until nothing is left to do, and says of each member why it ends where it does.</summary>
 public static class RolePlanner
 {
     /// <summary>Who would do in a candidate's place: as many as are named.</summary>
@@ -43,7 +43,7 @@ public static class RolePlanner
         private readonly RoleRequest _request;
         private readonly List<RoleChange> _changes = [];
         private readonly List<string> _warnings = [];
-        private readonly Dictionary<MemberRole, (NodePreference Preference, NodeMerits Taken)> _last = [];
+        private readonly Dictionary<MemberRole, (NodePreference Preference, RankingKey Taken)> _last = [];
         private bool _isComplete = true;
 
         public Draft(IReadOnlyList<RoleMember> members, RoleRequest request)
@@ -95,7 +95,7 @@ public static class RolePlanner
                 WarnOfVoters();
             }
 
-            RoleDecision Next() => RoleDecider.Adjust(_after, _request, 1 + Alternatives);
+            RoleDecision Next() => RoleRule.Adjust(_after, _request, 1 + Alternatives);
         }
 
         public void Handover(string node)
@@ -106,7 +106,7 @@ public static class RolePlanner
             }
 
             var own = _after[place];
-            var given = RoleDecider.Handover(_after, node);
+            var given = RoleRule.Handover(_after, node);
             if (!given.IsNone)
             {
                 Assign(given with { Candidates = [.. given.Candidates.Take(1 + Alternatives)] });
@@ -142,7 +142,7 @@ public static class RolePlanner
                 reasons[change.Node] = change.Why;
             }
 
-            var census = new RoleCensus(_after);
+            var census = new RoleCount(_after);
             return new RolePlan
             {
                 Primary = _before.First(m => m.IsPrimary).Name,
@@ -178,7 +178,7 @@ public static class RolePlanner
             var place = _places[decision.Candidates[0]];
             if (decision.Preference is { } preference)
             {
-                _last[decision.Role] = (preference, RoleDecider.Merits(_after[place]));
+                _last[decision.Role] = (preference, RoleRule.Merits(_after[place]));
             }
 
             Change(place, decision.Role, decision.Why, decision.Degrades, [.. decision.Candidates.Skip(1)]);
@@ -193,8 +193,8 @@ public static class RolePlanner
 
         private bool MovePrimary(RoleMember leaver)
         {
-            string[] voters = [.. _after.Where(m => m.Name != leaver.Name && RoleCensus.CountsAsVoter(m))
-                .OrderBy(RoleDecider.Merits, NodePreference.InPlaceOf(leaver.FailureDomain)).Take(1 + Alternatives).Select(m => m.Name)];
+            string[] voters = [.. _after.Where(m => m.Name != leaver.Name && RoleCount.CountsAsVoter(m))
+                .OrderBy(RoleRule.Merits, NodePreference.InPlaceOf(leaver.FailureDomain)).Take(1 + Alternatives).Select(m => m.Name)];
             if (voters.Length == 0)
             {
                 return false;
@@ -231,10 +231,10 @@ public static class RolePlanner
 
         private void WarnOfVoters()
         {
-            var voters = new RoleCensus(_after).Voters;
-            if (RoleDecider.IsTooSmall(_after, _request))
+            var voters = new RoleCount(_after).Voters;
+            if (RoleRule.IsTooSmall(_after, _request))
             {
-                _warnings.Add(RoleDecider.TooSmall(_after.Length, _request));
+                _warnings.Add(RoleRule.TooSmall(_after.Length, _request));
             }
             else if (voters < _request.Voters)
             {
@@ -244,7 +244,7 @@ public static class RolePlanner
             _warnings.AddRange(_after.Where(m => m is { Role: MemberRole.Voter, IsOnline: false }).Select(m => $"{m.Name} is offline and stays a voter: nobody can take its place"));
         }
 
-        private string Explain(RoleMember member, RoleCensus census)
+        private string Explain(RoleMember member, RoleCount census)
         {
             if (member.IsPrimary)
             {
@@ -267,16 +267,16 @@ public static class RolePlanner
             }
 
             var voter = member.NoFailover ? "is marked no_failover"
-                : RoleDecider.IsTooSmall(_after, _request) ? RoleDecider.TooSmall(_after.Length, _request)
+                : RoleRule.IsTooSmall(_after, _request) ? RoleRule.TooSmall(_after.Length, _request)
                 : After(MemberRole.Voter, member) ?? Enough(census.Voters, "voters");
             return member.Role == MemberRole.StandBy
                 ? $"is a stand-by already; no voter: {voter}"
-                : $"no voter: {voter}; no stand-by: {(RoleDecider.IsTooSmall(_after, _request) ? "its primary is alone" : After(MemberRole.StandBy, member) ?? Enough(census.StandBys, "stand-bys"))}";
+                : $"no voter: {voter}; no stand-by: {(RoleRule.IsTooSmall(_after, _request) ? "its primary is alone" : After(MemberRole.StandBy, member) ?? Enough(census.StandBys, "stand-bys"))}";
         }
 
         /// <summary>What put the last one that was given this role before a member that could have had it; null when it was given to nobody.</summary>
         private string? After(MemberRole role, RoleMember member) =>
-            _last.TryGetValue(role, out var last) ? last.Preference.Why(last.Taken, RoleDecider.Merits(member)) : null;
+            _last.TryGetValue(role, out var last) ? last.Preference.Why(last.Taken, RoleRule.Merits(member)) : null;
 
         private static string Enough(int there, string what) => string.Create(CultureInfo.InvariantCulture, $"the {there} {what} that there are stay");
     }

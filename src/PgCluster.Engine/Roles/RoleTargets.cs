@@ -25,7 +25,7 @@ public static class RoleTargets
         }
 
         var voters = mode == SynchronousMode.Performance ? 1
-            : nodes < RoleDecider.UsefulSize ? Math.Min(roles.Voters, Math.Max(nodes, 1))
+            : nodes < RoleRule.UsefulSize ? Math.Min(roles.Voters, Math.Max(nodes, 1))
             : roles.Voters;
         return new RoleRequest
         {

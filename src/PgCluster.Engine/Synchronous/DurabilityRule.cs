@@ -10,7 +10,7 @@ namespace PgCluster.Engine.Synchronous;
 
 /// <summary>
 /// Would every acknowledged commit outlive a loss? For each way a last commit can lie on the synchronous standbys, an election is held among those that are left, by
-/// <see cref="ElectionPolicy"/> itself: it has to find a winner, and the winner has to have that commit.
+/// <see cref="ElectionRule"/> itself: it has to find a winner, and the winner has to have that commit.
 /// </summary>
 public static class DurabilityRule
 {
@@ -71,7 +71,7 @@ public static class DurabilityRule
         var winners = new HashSet<string>(StringComparer.Ordinal);
         foreach (var holders in Holders(policies, standbys))
         {
-            var election = ElectionPolicy.Decide(Situation(view, config, primary, left, holders));
+            var election = ElectionRule.Decide(Situation(view, config, primary, left, holders));
             if (election.Winner is not { } winner || !holders.Contains(winner, StringComparer.OrdinalIgnoreCase))
             {
                 var commit = holders.Count == 0 ? "a commit that no standby has yet" : $"a commit that {string.Join(" and ", holders)} acknowledged and nobody else has";

@@ -213,7 +213,7 @@ public sealed record SynchronousStandby(
     public bool IsLost => GoneFor is { } gone && gone >= Absence;
 
     /// <summary>What the order of preference looks at.</summary>
-    public NodeMerits Merits => new(Name, FailureDomain, Weight);
+    public RankingKey Merits => new(Name, FailureDomain, Weight);
 }
 
 /// <summary>One step towards the wanted list: at most one of both is to be done.</summary>

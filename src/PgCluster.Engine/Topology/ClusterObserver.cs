@@ -162,7 +162,7 @@ public sealed class ClusterObserver
                     Weight = a.Node.Weight,
                     NoFailover = a.Node.NoFailover,
                     Suspended = suspended.GetValueOrDefault(a.Node.Name)?.ToString(),
-                    PendingSettings = [.. (server?.PendingSettings ?? []).Select(RestartOrder.Describe)],
+                    PendingSettings = [.. (server?.PendingSettings ?? []).Select(RestartRule.Describe)],
                     ServerVersion = server?.ServerVersion,
                     SystemIdentifier = server?.SystemIdentifier,
                     Agent = a.Node.Agent.ToString(),

@@ -19,11 +19,11 @@ public interface IClusterPeers
     /// <summary>The keeper of a pooler.</summary>
     /// <param name="name">The pooler's name.</param>
     /// <param name="keeper">host:port of the process that keeps it.</param>
-    IPoolerKeeper Pooler(string name, string keeper);
+    IPoolerAgent Pooler(string name, string keeper);
 
     /// <summary>Whoever knows the daemons of a machine: an agent, or a proxy that can be asked.</summary>
     /// <param name="keeper">host:port of that process.</param>
-    IDaemonKeeper Daemons(string keeper);
+    IDaemonControl Daemons(string keeper);
 
     /// <summary>Whether a PostgreSQL answers there, asked directly and without its agent; true also when it refuses the login.</summary>
     Task<bool> PostgresAnswersAsync(string host, int port, CancellationToken cancellationToken);

@@ -23,7 +23,7 @@ public sealed record StoreKeys(string Primary)
     public const string LastLeader = "/last-leader";
 
     /// <summary>What the leader writes again and again: without it for the length of a lease, it has stopped.</summary>
-    public const string LeaderBeat = "/leader-beat";
+    public const string LeaderHeartbeat = "/leader-beat";
 
     /// <summary>There while the agents are to replace nobody by themselves; under a lease that nobody renews.</summary>
     public const string Suspended = "/suspended";

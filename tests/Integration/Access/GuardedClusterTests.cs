@@ -149,7 +149,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         Assert.Equal((true, true, term), (agent.IsRunning, server.IsRunning, await TermAsync()));
         Assert.InRange(lab.LogOf("agent-" + name).Split('\n').Count(line => line.Contains("Connections are refused", StringComparison.Ordinal)), 1, 5);
 
-        async Task<string?> TermAsync() => LeaderBeat.FromJson((await lab.Store.GetAsync(StoreKeys.LeaderBeat, Token))?.Value)?.Term;
+        async Task<string?> TermAsync() => LeaderHeartbeat.FromJson((await lab.Store.GetAsync(StoreKeys.LeaderHeartbeat, Token))?.Value)?.Term;
 
         async Task AskAsync<T>(Func<NodeAgent.NodeAgentClient, AsyncUnaryCall<T>> call)
         {

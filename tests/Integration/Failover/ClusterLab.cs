@@ -210,8 +210,8 @@ public class ClusterLab : IAsyncLifetime
             "a leader beats",
             async () =>
             {
-                var entry = await Store.GetAsync(StoreKeys.LeaderBeat, Token);
-                if (LeaderBeat.FromJson(entry?.Value) is not { } beat)
+                var entry = await Store.GetAsync(StoreKeys.LeaderHeartbeat, Token);
+                if (LeaderHeartbeat.FromJson(entry?.Value) is not { } beat)
                 {
                     return false;
                 }

@@ -18,9 +18,9 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
 
     public IPacemakerAgent Pacemaker(string name) => inner.Pacemaker(name);
 
-    public IPoolerKeeper Pooler(string name, string keeper) => new Keeper(inner.Pooler(name, keeper), this);
+    public IPoolerAgent Pooler(string name, string keeper) => new Keeper(inner.Pooler(name, keeper), this);
 
-    public IDaemonKeeper Daemons(string keeper) => inner.Daemons(keeper);
+    public IDaemonControl Daemons(string keeper) => inner.Daemons(keeper);
 
     public Task<bool> PostgresAnswersAsync(string host, int port, CancellationToken cancellationToken) =>
         inner.PostgresAnswersAsync(host, port, cancellationToken);
@@ -108,7 +108,7 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
         public Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken) => inner.AdjustRolesAsync(request, cancellationToken);
     }
 
-    private sealed class Keeper(IPoolerKeeper inner, FaultyPeers faults) : IPoolerKeeper
+    private sealed class Keeper(IPoolerAgent inner, FaultyPeers faults) : IPoolerAgent
     {
         public Task<PoolerInfo> GetAsync(CancellationToken cancellationToken) => inner.GetAsync(cancellationToken);
 

@@ -49,7 +49,7 @@ public sealed class RepairTests(RepairLab lab) : IClassFixture<RepairLab>
 
         // What is left of the timeline that was given up counts for nothing, least of all in an election.
         var timeline = (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == primary).Timeline;
-        Assert.Equal(timeline.ToString(CultureInfo.InvariantCulture), await lab.AskAsync(node, $"SELECT ({StandbyLook.NewestTimeline})::text"));
+        Assert.Equal(timeline.ToString(CultureInfo.InvariantCulture), await lab.AskAsync(node, $"SELECT ({StandbySnapshot.NewestTimeline})::text"));
     }
 
     [Fact]

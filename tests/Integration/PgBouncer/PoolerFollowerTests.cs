@@ -103,7 +103,7 @@ public sealed class PoolerFollowerTests(PostgresInstance postgres)
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();
         await using var pauses = bouncer.Console();
-        await using var keeper = new PauseKeeper("pool1", pauses, TimeProvider.System, NullLogger<PauseKeeper>.Instance);
+        await using var keeper = new PauseLeases("pool1", pauses, TimeProvider.System, NullLogger<PauseLeases>.Instance);
         await using var run = Follow(console, await TemplateAsync(bouncer, bouncer.Config(Databases)));
         await using var client = await bouncer.OpenClientAsync();
         Assert.Equal("127.0.0.1", await AddressAsync(client));
@@ -124,7 +124,7 @@ public sealed class PoolerFollowerTests(PostgresInstance postgres)
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();
         await console.PauseAsync(Token);
-        await using var keeper = new PauseKeeper("pool1", console, TimeProvider.System, NullLogger<PauseKeeper>.Instance);
+        await using var keeper = new PauseLeases("pool1", console, TimeProvider.System, NullLogger<PauseLeases>.Instance);
         var probe = new PoolerProbe(
             new PoolerIdentity("demo", "pool1", "127.0.0.1", bouncer.Port, null, "127.0.0.1:1"), console, keeper, TimeSpan.FromSeconds(20), TimeProvider.System);
         Assert.Equal(PoolerState.Paused, (await probe.ProbeAsync(Token)).State);

@@ -21,7 +21,7 @@ public sealed class PoolerStateTests(PostgresInstance postgres)
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var person = await bouncer.OpenRawAsync();
         await using var console = bouncer.Console();
-        await using var keeper = new PauseKeeper("pool1", console, TimeProvider.System, NullLogger<PauseKeeper>.Instance);
+        await using var keeper = new PauseLeases("pool1", console, TimeProvider.System, NullLogger<PauseLeases>.Instance);
         (await person.QueryAsync("PAUSE", Token)).ThrowIfError();
         var waiting = AskAsync(bouncer);
         await Poll.UntilAsync("a client waits, and it is seen why", async () => (await console.LookAsync(Token)).IsPaused);

@@ -143,7 +143,7 @@ public sealed class CopyPlaceTests : IAsyncDisposable
         Directory.CreateSymbolicLink(Path.Combine(Data, name), target);
     }
 
-    private async Task<RejoinPlan> PlanAsync() => RejoinPolicy.Decide(await _lab["pg02"].InspectAsync(_lab.Address("pg01"), Token), new RejoinOptions { CloneAnyway = true });
+    private async Task<RejoinPlan> PlanAsync() => RejoinRule.Decide(await _lab["pg02"].InspectAsync(_lab.Address("pg01"), Token), new RejoinOptions { CloneAnyway = true });
 
     private async Task IsRefusedAsync(string why)
     {

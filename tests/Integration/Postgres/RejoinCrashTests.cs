@@ -48,7 +48,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
             await _lab.QueryAsync("pg02", "UPDATE t SET id = id + 1");
         }
 
-        var plan = RejoinPolicy.Decide(await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token), new RejoinOptions());
+        var plan = RejoinRule.Decide(await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token), new RejoinOptions());
         Assert.True(plan.Method == RejoinMethod.Rewind, $"{when}: {plan}");
         await _lab["pg01"].RewindAsync(_lab.Address("pg02"), false, Token);
         Assert.Equal(ownFiles, StreamingLab.OwnFiles(Data));
@@ -71,7 +71,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
         Assert.NotEqual(ownFiles, StreamingLab.OwnFiles(Data));
         Assert.Equal(
             RejoinMethod.Clone,
-            RejoinPolicy.Decide(await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token), new RejoinOptions { AllowRewind = false }).Method);
+            RejoinRule.Decide(await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token), new RejoinOptions { AllowRewind = false }).Method);
 
         await _lab["pg01"].CloneAsync(_lab.Address("pg02"), false, null, Token);
 
@@ -85,7 +85,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
     public async Task A_rewind_is_not_repeated_against_a_server_that_gave_up_what_the_first_one_copied()
     {
         await _lab.StartAsync("", "pg01", "pg02", "pg03");
-        await _lab["pg03"].SealAsync(TimeSpan.FromSeconds(5), Token);
+        await _lab["pg03"].DetachFromUpstreamAsync(TimeSpan.FromSeconds(5), Token);
         await _lab.DivergeAsync();
         await _lab["pg01"].KillAsync(Token);
         var broken = _lab.Reopen("pg01", options => options with { BinDirectory = WithScript("pg_rewind", "REAL \"$@\"; exit 1") });

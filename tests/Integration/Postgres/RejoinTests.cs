@@ -30,7 +30,7 @@ public sealed class RejoinTests : IAsyncDisposable
         var ownFiles = StreamingLab.OwnFiles(data);
 
         var situation = await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token);
-        var plan = RejoinPolicy.Decide(situation, All);
+        var plan = RejoinRule.Decide(situation, All);
         Assert.Equal((RejoinMethod.Rewind, fork, 1), (plan.Method, plan.Fork!.Value, plan.DiscardedTimeline!.Value));
         Assert.Equal(fork.BytesBehind(situation.Node.WalEnd!.Value), plan.DiscardedBytes);
         Assert.True(plan.DiscardedBytes > 1000, plan.ToString());
@@ -64,12 +64,12 @@ public sealed class RejoinTests : IAsyncDisposable
         await _lab["pg02"].PromoteAsync(Token);
 
         var situation = await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token);
-        var plan = RejoinPolicy.Decide(situation, All);
+        var plan = RejoinRule.Decide(situation, All);
         Assert.Equal((RejoinMethod.Follow, plan.Fork), (plan.Method, situation.Node.WalEnd));
         await _lab["pg01"].FollowAsync(_lab.Address("pg02"), Token);
         await _lab.QueryAsync("pg02", "INSERT INTO t VALUES (-1)");
         await _lab.CatchesUpAsync("pg01", "pg02", Content);
-        Assert.Equal(RejoinMethod.Follow, RejoinPolicy.Decide(await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token), All).Method);
+        Assert.Equal(RejoinMethod.Follow, RejoinRule.Decide(await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token), All).Method);
     }
 
     [Theory]
@@ -80,10 +80,10 @@ public sealed class RejoinTests : IAsyncDisposable
     {
         await _lab.StartAsync("", "pg01", "pg02", "pg03");
         await _lab.DivergeAsync("pg03");
-        Assert.Equal(RejoinMethod.Rewind, RejoinPolicy.Decide(await _lab["pg03"].InspectAsync(_lab.Address("pg02"), Token), All).Method);
+        Assert.Equal(RejoinMethod.Rewind, RejoinRule.Decide(await _lab["pg03"].InspectAsync(_lab.Address("pg02"), Token), All).Method);
         await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg03"].RewindAsync(_lab.Address("pg02"), false, Token));
         await _lab["pg03"].StopAsync(stop, Token);
-        var plan = RejoinPolicy.Decide(await _lab["pg03"].InspectAsync(_lab.Address("pg02"), Token), All);
+        var plan = RejoinRule.Decide(await _lab["pg03"].InspectAsync(_lab.Address("pg02"), Token), All);
         Assert.Equal(RejoinMethod.Rewind, plan.Method);
         Assert.True((await _lab["pg03"].RewindAsync(_lab.Address("pg02"), false, Token)).Changed);
         await _lab["pg03"].StartAsync(Token);
@@ -103,11 +103,11 @@ public sealed class RejoinTests : IAsyncDisposable
         await _lab.DivergeAsync("pg03");
         await _lab["pg03"].StopAsync(stop, Token);
 
-        var plan = RejoinPolicy.Decide(await _lab["pg03"].InspectAsync(_lab.Address("pg02"), Token), All);
+        var plan = RejoinRule.Decide(await _lab["pg03"].InspectAsync(_lab.Address("pg02"), Token), All);
         Assert.Equal(RejoinMethod.Rewind, plan.Method);
         var result = await _lab["pg03"].RewindAsync(_lab.Address("pg02"), false, Token);
         Assert.Equal(stop == ShutdownMode.Immediate, result.Changed);
-        Assert.Equal(RejoinMethod.Follow, RejoinPolicy.Decide(await _lab["pg03"].InspectAsync(_lab.Address("pg02"), Token), All).Method);
+        Assert.Equal(RejoinMethod.Follow, RejoinRule.Decide(await _lab["pg03"].InspectAsync(_lab.Address("pg02"), Token), All).Method);
         await _lab["pg03"].StartAsync(Token);
         await _lab.CatchesUpAsync("pg03", "pg02", Content);
     }
@@ -131,7 +131,7 @@ public sealed class RejoinTests : IAsyncDisposable
         await _lab.DivergeAsync();
         await _lab["pg01"].KillAsync(Token);
         var ownFiles = StreamingLab.OwnFiles(data);
-        var plan = RejoinPolicy.Decide(await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token), All);
+        var plan = RejoinRule.Decide(await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token), All);
         Assert.Equal(RejoinMethod.Clone, plan.Method);
         var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].RewindAsync(_lab.Address("pg02"), false, Token));
         Assert.Contains("wal_log_hints", refused.Message, StringComparison.Ordinal);
@@ -161,8 +161,8 @@ public sealed class RejoinTests : IAsyncDisposable
         await other.StartAsync("", "pg01");
         await other["pg01"].StopAsync(ShutdownMode.Fast, Token);
         var foreign = await other["pg01"].InspectAsync(_lab.Address("pg01"), Token);
-        Assert.Equal(RejoinMethod.Impossible, RejoinPolicy.Decide(foreign, All).Method);
-        Assert.Equal(RejoinMethod.Clone, RejoinPolicy.Decide(foreign, All with { CloneAnyway = true }).Method);
+        Assert.Equal(RejoinMethod.Impossible, RejoinRule.Decide(foreign, All).Method);
+        Assert.Equal(RejoinMethod.Clone, RejoinRule.Decide(foreign, All with { CloneAnyway = true }).Method);
         await other["pg01"].CloneAsync(_lab.Address("pg01"), false, null, Token);
         await other.StreamsAsync("pg01");
 
@@ -175,7 +175,7 @@ public sealed class RejoinTests : IAsyncDisposable
             Directory.Delete(directory, recursive: true);
         }
 
-        var plan = RejoinPolicy.Decide(await _lab["pg02"].InspectAsync(_lab.Address("pg01"), Token), All);
+        var plan = RejoinRule.Decide(await _lab["pg02"].InspectAsync(_lab.Address("pg01"), Token), All);
         Assert.Equal(RejoinMethod.Clone, plan.Method);
         await _lab["pg02"].CloneAsync(_lab.Address("pg01"), false, null, Token);
         await _lab.CatchesUpAsync("pg02", "pg01", Content);

@@ -62,7 +62,7 @@ public sealed class ReplicationSlotTests : IAsyncDisposable
         await _lab.CatchesUpAsync("pg02", "pg01", "SELECT sum(id) FROM t");
         Assert.Equal(RejoinMethod.Follow, (await PlanAsync("pg02")).Method);
 
-        async Task<RejoinPlan> PlanAsync(string name) => RejoinPolicy.Decide(await _lab[name].InspectAsync(_lab.Address("pg01"), Token), new RejoinOptions());
+        async Task<RejoinPlan> PlanAsync(string name) => RejoinRule.Decide(await _lab[name].InspectAsync(_lab.Address("pg01"), Token), new RejoinOptions());
     }
 
     [Fact]

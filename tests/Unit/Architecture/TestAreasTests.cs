@@ -23,8 +23,8 @@ public sealed class TestAreasTests
         Assert.All(SourceTree.Files("tests/Pester", "*.Tests.ps1"), file => Assert.NotEmpty(TestAreas.OfPester(file).Area));
 
     [Theory]
-    [InlineData("src/PgCluster.Engine/Roles/RoleDecider.cs", "Roles")]
-    [InlineData("src/PgCluster.Engine/Rejoin/RejoinPolicy.cs", "Rejoin", "Postgres")]
+    [InlineData("src/PgCluster.Engine/Roles/RoleRule.cs", "Roles")]
+    [InlineData("src/PgCluster.Engine/Rejoin/RejoinRule.cs", "Rejoin", "Postgres")]
     [InlineData("src/PgCluster.Agent/Program.cs", "Failover", "Upgrade")]
     [InlineData("tests/Integration/Etcd/EtcdLockTests.cs", "Etcd")]
     [InlineData("tests/Pester/Daemons.Tests.ps1", "Upgrade")]

@@ -77,7 +77,7 @@ public sealed class DaemonUpgradePlannerTests
     [Fact]
     public void Who_does_not_answer_is_warned_of_and_nothing_to_follow_has_no_steps()
     {
-        var census = new DaemonCensus([], [new PgClusterException(Reason.AgentUnreachable, "the agent of pg02 does not answer")]);
+        var census = new DaemonList([], [new PgClusterException(Reason.AgentUnreachable, "the agent of pg02 does not answer")]);
         var plan = DaemonUpgradePlanner.Assess(SampleView.Sound(), census, new DaemonUpgradeRequest(), new ClusterConfig { Name = "demo" }, "id");
         Assert.Contains(plan.Checks, c => c is { Status: CheckStatus.Warning } && c.Evidence.Contains("pg02", StringComparison.Ordinal));
         Assert.Null(FailoverAssessment.RefusalOf(plan));
@@ -98,5 +98,5 @@ public sealed class DaemonUpgradePlannerTests
     };
 
     private static OperationPlan Assess(IEnumerable<ClusterDaemon> daemons, DaemonUpgradeRequest request) => DaemonUpgradePlanner.Assess(
-        SampleView.Sound(), new DaemonCensus([.. daemons.Select(d => new DaemonSighting(d, "here:1"))], []), request, new ClusterConfig { Name = "demo" }, "id");
+        SampleView.Sound(), new DaemonList([.. daemons.Select(d => new SeenDaemon(d, "here:1"))], []), request, new ClusterConfig { Name = "demo" }, "id");
 }

@@ -67,16 +67,16 @@ public sealed class ElectionCasesTests
 
         Assert.Null(verdict.Winner);
         Assert.All(verdict.Candidates, c => Assert.NotEmpty(c.Reasons));
-        Assert.Equal(NodeAction.None, NodeDecider.Decide(Standby() with { LastLeader = Last, Leader = null, Mode = FailoverMode.Manual }));
+        Assert.Equal(NodeAction.None, NodeRule.Decide(Standby() with { LastLeader = Last, Leader = null, Mode = FailoverMode.Manual }));
     }
 
     [Fact]
     public void PR_21_and_PR_22_a_node_that_comes_back_does_not_take_the_lead_back() =>
-        Assert.Equal(NodeAction.Follow, NodeDecider.Decide(Standby() with { Leader = new LeaderRecord("g2", 2, "t"), LastLeader = Last, LeaderIsPrimary = true, LeaderStreams = true }));
+        Assert.Equal(NodeAction.Follow, NodeRule.Decide(Standby() with { Leader = new LeaderRecord("g2", 2, "t"), LastLeader = Last, LeaderIsPrimary = true, LeaderStreams = true }));
 
     [Fact]
     public void PR_28_as_long_as_the_lease_lives_nobody_is_elected() =>
-        Assert.Equal(NodeAction.None, NodeDecider.Decide(Standby() with { Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, LeaderIsPrimary = false }));
+        Assert.Equal(NodeAction.None, NodeRule.Decide(Standby() with { Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, LeaderIsPrimary = false }));
 
     [Fact]
     public void PR_29_whoever_led_before_may_be_elected_again() =>
@@ -95,7 +95,7 @@ public sealed class ElectionCasesTests
     [Fact]
     public void PR_31_without_automatic_failover_the_primary_stays_fixed_and_while_it_is_not_healthy_it_is_an_error_to_ask_for_it()
     {
-        Assert.Equal(NodeAction.None, NodeDecider.Decide(Standby() with { LastLeader = Last, Mode = FailoverMode.Manual }));
+        Assert.Equal(NodeAction.None, NodeRule.Decide(Standby() with { LastLeader = Last, Mode = FailoverMode.Manual }));
 
         var primary = SampleView.Sound().Nodes[0].Node;
         ReadCandidate[] nodes = [new(primary, HealthState.Unhealthy, false, "gone"), new(SampleView.Sound().Nodes[1].Node, HealthState.Healthy, false, "well")];
@@ -136,19 +136,19 @@ public sealed class ElectionCasesTests
     public void PR_26_a_cluster_of_one_node_leads_at_once_and_once_it_has_left_nobody_does()
     {
         var running = new NodeSituation("p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }) { MayBegin = true };
-        Assert.Equal(NodeAction.Lead, NodeDecider.Decide(running));
+        Assert.Equal(NodeAction.Lead, NodeRule.Decide(running));
 
         // A person stopped it: it gives the leadership back, stays down, and who led is still known.
         var stopped = running with { Server = running.Server with { State = NodeState.Stopped }, Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsSeat = true };
-        Assert.Equal(NodeAction.HandOver, NodeDecider.Decide(stopped));
+        Assert.Equal(NodeAction.HandOver, NodeRule.Decide(stopped));
         stopped = stopped with { Leader = null, HoldsSeat = false, LastLeader = Last with { Left = "PostgreSQL was stopped" } };
-        Assert.Equal(NodeAction.None, NodeDecider.Decide(stopped));
+        Assert.Equal(NodeAction.None, NodeRule.Decide(stopped));
         Assert.Null(Decide("p=1!", "", stopped.LastLeader).Winner);
     }
 
     [Fact]
     public void PR_27_once_the_lease_has_ended_an_election_waits_for_nothing_else() =>
-        Assert.Equal(NodeAction.Elect, NodeDecider.Decide(Standby() with { LastLeader = Last, OthersHadTheirChance = false }));
+        Assert.Equal(NodeAction.Elect, NodeRule.Decide(Standby() with { LastLeader = Last, OthersHadTheirChance = false }));
 
     // Praefect wants three good checks before the old primary may lead again; here one is enough, of a majority of the observers. What the three are to prove an election asks for itself: the node answers
     // at that moment, runs as a standby, and has every commit. To leave it out for two looks more could leave nobody who may lead, for it may be the only one that has them.
@@ -169,12 +169,12 @@ public sealed class ElectionCasesTests
         bool? well = clinic.See("p").Of("p").State switch { HealthState.Healthy => true, HealthState.Unhealthy => false, _ => null };
         var nodes = new[] { "p=5", "g1=5" }.Select(n => Node(silent ? n + "!" : n) with { Healthy = n[0] == 'p' ? well : null, Weight = n[0] == 'p' ? 1 : 0 }).ToArray();
 
-        Assert.Equal(winner, ElectionPolicy.Decide(new ElectionSituation(nodes, Last, SynchronousPolicyRecord.Parse("p", 1, ""), 0)).Winner ?? "-");
+        Assert.Equal(winner, ElectionRule.Decide(new ElectionSituation(nodes, Last, SynchronousPolicyRecord.Parse("p", 1, ""), 0)).Winner ?? "-");
     }
 
     [Fact]
     public void PR_32_a_primary_that_crashed_is_recovered_or_handed_over_at_the_first_look() =>
-        Assert.Equal(NodeAction.Recover, NodeDecider.Decide(new NodeSituation("p", new PostgresStatus { State = NodeState.Crashed, Role = NodeRole.Primary, Timeline = 1 })
+        Assert.Equal(NodeAction.Recover, NodeRule.Decide(new NodeSituation("p", new PostgresStatus { State = NodeState.Crashed, Role = NodeRole.Primary, Timeline = 1 })
         {
             Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsSeat = true,
         }));
@@ -184,9 +184,9 @@ public sealed class ElectionCasesTests
     {
         var primary = new NodeSituation("p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }) { Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsSeat = true, PublishedNode = "p" };
 
-        Assert.Equal(NodeAction.None, NodeDecider.Decide(primary));
-        Assert.Equal(NodeAction.StepAside, NodeDecider.Decide(primary with { AnotherIsBetter = true }));
-        Assert.Equal(NodeAction.Fence, NodeDecider.Decide(primary with { Leader = new LeaderRecord("g1", 2, "t2"), HoldsSeat = false }));
+        Assert.Equal(NodeAction.None, NodeRule.Decide(primary));
+        Assert.Equal(NodeAction.StepAside, NodeRule.Decide(primary with { AnotherIsBetter = true }));
+        Assert.Equal(NodeAction.Fence, NodeRule.Decide(primary with { Leader = new LeaderRecord("g1", 2, "t2"), HoldsSeat = false }));
     }
 
     // Unassigned is no_failover. It says who may become the primary, so one that is marked while it leads goes on until it is moved.
@@ -195,15 +195,15 @@ public sealed class ElectionCasesTests
     {
         var nodes = new[] { Node("g1=5") with { Barred = "is marked no_failover" }, Node("g2=4") };
 
-        Assert.Equal("g2", ElectionPolicy.Decide(new ElectionSituation(nodes, Last, SynchronousPolicyRecord.Parse("p", 1, ""), long.MaxValue)).Winner);
-        Assert.Null(ElectionPolicy.Decide(new ElectionSituation(nodes[..1], Last, SynchronousPolicyRecord.Parse("p", 1, ""), long.MaxValue)).Winner);
+        Assert.Equal("g2", ElectionRule.Decide(new ElectionSituation(nodes, Last, SynchronousPolicyRecord.Parse("p", 1, ""), long.MaxValue)).Winner);
+        Assert.Null(ElectionRule.Decide(new ElectionSituation(nodes[..1], Last, SynchronousPolicyRecord.Parse("p", 1, ""), long.MaxValue)).Winner);
     }
 
     private static readonly LastLeader Last = new("p", 1, "t");
 
     private static NodeSituation Standby() => new("g1", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Standby, Timeline = 1 });
 
-    private static ElectionVerdict Decide(string nodes, string synchronous, LastLeader? last = null) => ElectionPolicy.Decide(new ElectionSituation(
+    private static ElectionVerdict Decide(string nodes, string synchronous, LastLeader? last = null) => ElectionRule.Decide(new ElectionSituation(
         [.. nodes.Split(' ').Select(Node)],
         last ?? Last,
         SynchronousPolicyRecord.Parse((last ?? Last).Node, 1, synchronous),

@@ -18,7 +18,7 @@ public sealed class FailoverRunTests : IDisposable
     private readonly IClusterStore _store = Substitute.For<IClusterStore>();
     private readonly Dictionary<string, StoreEntry> _entries = new(StringComparer.Ordinal);
     private readonly Dictionary<string, INodeAgent> _agents = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, IPoolerKeeper> _keepers = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, IPoolerAgent> _keepers = new(StringComparer.Ordinal);
     private readonly Dictionary<string, PostgresStatus> _servers = new(StringComparer.Ordinal);
     private readonly CancellationTokenSource _lockLost = new();
     private ClusterConfig _config = new()
@@ -257,7 +257,7 @@ public sealed class FailoverRunTests : IDisposable
     private void Register(string pooler, PoolerState state = PoolerState.Active)
     {
         var info = new PoolerInfo { Cluster = "shop", Name = pooler, Host = "10.0.0.9", Port = 6432, Keeper = $"{pooler}:8080", State = state, PointsTo = "10.0.0.1:5432", PoolMode = "transaction" };
-        var keeper = _keepers[pooler] = Substitute.For<IPoolerKeeper>();
+        var keeper = _keepers[pooler] = Substitute.For<IPoolerAgent>();
         keeper.GetAsync(Token).ReturnsForAnyArgs(info);
         keeper.ConfirmTargetAsync(default!, Token).ReturnsForAnyArgs(true);
         _peers.Pooler(pooler, info.Keeper).Returns(keeper);

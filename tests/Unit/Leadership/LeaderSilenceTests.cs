@@ -81,5 +81,5 @@ public sealed class LeaderSilenceTests
     private TimeSpan? Over(StoreEntry beat) => _silence.UntilOver(Leader, Last, beat);
 
     private static StoreEntry Beat(long revision, string term = "t1", double ttl = 10) =>
-        new(StoreKeys.LeaderBeat, new LeaderBeat(term, ttl).ToJson(), 1, revision, 1);
+        new(StoreKeys.LeaderHeartbeat, new LeaderHeartbeat(term, ttl).ToJson(), 1, revision, 1);
 }

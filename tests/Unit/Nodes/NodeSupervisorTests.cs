@@ -81,7 +81,7 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
         var refused = await Record.ExceptionAsync(() => _agent.Commands.VoteAsync(Token));
 
         Assert.Equal(votes ? "" : "PlanStale", (refused as PgClusterException)?.Reason.ToString() ?? "");
-        Assert.Equal(votes ? 1 : 0, Calls(nameof(IPostgresServer.SealAsync)));
+        Assert.Equal(votes ? 1 : 0, Calls(nameof(IPostgresServer.DetachFromUpstreamAsync)));
     }
 
     [Fact]

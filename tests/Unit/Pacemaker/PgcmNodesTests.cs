@@ -135,7 +135,7 @@ public sealed class PgcmNodesTests
     [Fact]
     public async Task A_pooler_that_nobody_sees_is_paused_and_warned_of_and_its_proxy_is_not_asked_for()
     {
-        var keeper = Substitute.For<IPoolerKeeper>();
+        var keeper = Substitute.For<IPoolerAgent>();
         keeper.GetAsync(Token).ReturnsForAnyArgs(new PoolerInfo { Cluster = "shop", Name = "pg02", Host = "10.0.0.2", Port = 6432, State = PoolerState.Active, IsPgcm = true });
         _peers.Pooler(default!, default!).ReturnsForAnyArgs(keeper);
         var plan = (await AssessAsync(new FailoverRequest(), _config with { Poolers = [new PoolerConfig { Name = "pg02", Host = "10.0.0.2", Keeper = new HostPort("10.0.0.2", 8080) }] }, "pg02")).Plan;

@@ -9,12 +9,12 @@ public sealed class PoolerProbeTests : IAsyncDisposable
 
     private readonly FakeTimeProvider _time = new();
     private readonly FakeConsole _console = new();
-    private readonly PauseKeeper _keeper;
+    private readonly PauseLeases _keeper;
     private readonly PoolerProbe _probe;
 
     public PoolerProbeTests()
     {
-        _keeper = new PauseKeeper("pool1", _console, _time, new RecordingLogger<PauseKeeper>());
+        _keeper = new PauseLeases("pool1", _console, _time, new RecordingLogger<PauseLeases>());
         _probe = new PoolerProbe(Identity, _console, _keeper, TimeSpan.FromSeconds(2), _time);
         _console.Databases = () => [Database("a"), Database("b"), new("pgbouncer", null, 6432, "pgbouncer", "statement", 0, false, false)];
     }

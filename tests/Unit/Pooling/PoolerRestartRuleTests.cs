@@ -4,7 +4,7 @@ namespace PgCluster.Tests.Unit.Pooling;
 
 public sealed class PoolerRestartRuleTests
 {
-    private static readonly PoolerLook Sound = new()
+    private static readonly PoolerSnapshot Sound = new()
     {
         Version = "1.18.0",
         Settings = new Dictionary<string, string> { ["unix_socket_dir"] = "/run/pg", ["listen_port"] = "6432", ["logfile"] = "", ["syslog"] = "0", ["pool_mode"] = "session" },

@@ -11,7 +11,7 @@ public sealed class ReadinessWaitTests
 
     private readonly FakeTimeProvider _time = new();
     private readonly List<IReadOnlyList<NodeReadiness>> _looked = [];
-    private Func<CancellationToken, Task<ReadinessLook>> _look = _ => Task.FromResult(Look(SampleView.Sound()));
+    private Func<CancellationToken, Task<ReadinessSnapshot>> _look = _ => Task.FromResult(Look(SampleView.Sound()));
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -119,7 +119,7 @@ public sealed class ReadinessWaitTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
     }
 
-    private static ReadinessLook Look(ClusterView view) => new(ClusterManager.Native, view, null);
+    private static ReadinessSnapshot Look(ClusterView view) => new(ClusterManager.Native, view, null);
 
     private Task<ClusterView> RunAsync(string[]? names, TimeSpan? timeout = null) =>
         new ReadinessWait(_look, _time).RunAsync(names, NodeCondition.InRole, timeout ?? TimeSpan.FromMinutes(5), _looked.Add, Token);

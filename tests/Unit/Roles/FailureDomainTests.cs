@@ -30,7 +30,7 @@ public sealed class FailureDomainTests
         Assert.Equal(isElsewhere, NodePreference.Spreading(members[0].FailureDomain).IsElsewhere(members[1].FailureDomain));
 
         RoleMember[] voters = [.. new[] { covered, other }.Select((d, i) => RoleMemberReader.Read([new("name", $"pg0{i}"), new("role", "voter"), new("failure_domain", d)]))];
-        var census = new RoleCensus(voters);
+        var census = new RoleCount(voters);
         Assert.Equal((isElsewhere ? 2 : 1, isElsewhere ? 1 : 2), (census.VoterDomains, census.VotersBeside(voters[0])));
     }
 }

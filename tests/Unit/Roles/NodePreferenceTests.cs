@@ -4,10 +4,10 @@ namespace PgCluster.Tests.Unit.Roles;
 
 public sealed class NodePreferenceTests
 {
-    private static readonly NodeMerits Plain = new("pg05", "a", 0);
+    private static readonly RankingKey Plain = new("pg05", "a", 0);
 
     // Every row: the first goes before the second whatever all later criteria say, and with the reason given.
-    public static TheoryData<string, NodeMerits, NodeMerits, string> InPlace => new()
+    public static TheoryData<string, RankingKey, RankingKey, string> InPlace => new()
     {
         { "timeline", Plain with { Timeline = 2 }, Better with { Timeline = 1 }, "more WAL" },
         { "received", Plain with { Received = new Lsn(2) }, Better with { Received = new Lsn(1) }, "more WAL" },
@@ -21,11 +21,11 @@ public sealed class NodePreferenceTests
     };
 
     /// <summary>Ahead in everything that comes after WAL.</summary>
-    private static NodeMerits Better => new("pg01", "b", 9) { SyncState = SyncState.Sync, LagBytes = 0, Streams = true };
+    private static RankingKey Better => new("pg01", "b", 9) { SyncState = SyncState.Sync, LagBytes = 0, Streams = true };
 
     [Theory]
     [MemberData(nameof(InPlace))]
-    public void One_criterion_decides_before_the_next(string what, NodeMerits first, NodeMerits second, string why)
+    public void One_criterion_decides_before_the_next(string what, RankingKey first, RankingKey second, string why)
     {
         var preference = NodePreference.InPlaceOf("a");
 

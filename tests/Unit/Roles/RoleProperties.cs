@@ -50,7 +50,7 @@ public sealed class RoleProperties
     public void No_failure_domain_is_left_uncovered_that_could_be_covered() => Check((members, request) =>
     {
         var after = After(members, RolePlanner.Balance(members, request));
-        if (RoleDecider.IsTooSmall(after, request))
+        if (RoleRule.IsTooSmall(after, request))
         {
             return;
         }
@@ -72,7 +72,7 @@ public sealed class RoleProperties
             var voters = now.Where(Votes).ToArray();
             Assert.Equal(before.Role, change.From);
             Assert.NotEqual(change.From, change.To);
-            if (change.From == MemberRole.Voter && !RoleDecider.IsTooSmall(now, request))
+            if (change.From == MemberRole.Voter && !RoleRule.IsTooSmall(now, request))
             {
                 if (Votes(before))
                 {
@@ -101,7 +101,7 @@ public sealed class RoleProperties
     {
         var plan = RolePlanner.Balance(members, request);
         var after = After(members, plan);
-        if (RoleDecider.IsTooSmall(after, request))
+        if (RoleRule.IsTooSmall(after, request))
         {
             Assert.Single(after, m => m.Role == MemberRole.Voter);
             return;

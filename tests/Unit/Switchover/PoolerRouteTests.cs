@@ -18,7 +18,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
     private readonly FakeTimeProvider _time = new();
     private readonly IClusterStore _store = Substitute.For<IClusterStore>();
     private readonly IClusterPeers _peers = Substitute.For<IClusterPeers>();
-    private readonly IPoolerKeeper _keeper = Substitute.For<IPoolerKeeper>();
+    private readonly IPoolerAgent _keeper = Substitute.For<IPoolerAgent>();
     private readonly IStoreLock _lock = Substitute.For<IStoreLock>();
     private readonly CancellationTokenSource _lost = new();
     private readonly List<string?> _written = [];

@@ -233,7 +233,7 @@ internal sealed class SynchronousModel
 
     private SynchronousList? Next() => _record is { } r && r.Primary == _primary.Name ? new SynchronousList(_config.Method, r.Count, r.Standbys) : null;
 
-    private ElectionVerdict Decide(Node[] voters) => ElectionPolicy.Decide(new ElectionSituation(
+    private ElectionVerdict Decide(Node[] voters) => ElectionRule.Decide(new ElectionSituation(
         [.. _nodes.Select(n => new ElectionNode(n.Name, n.Domain, 0, voters.Contains(n)
             ? new PostgresStatus { State = NodeState.NotStreaming, Role = NodeRole.Standby, Timeline = _timeline, Lsn = new Lsn(n.Flushed) }
             : null))],

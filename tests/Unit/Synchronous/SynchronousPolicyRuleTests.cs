@@ -210,7 +210,7 @@ public sealed class SynchronousPolicyRuleTests
             Nodes = [.. new[] { "pg01", "pg02", "pg03" }.Select(n => new NodeConfig { Name = n, Host = "h", Agent = new HostPort("h", 1), Http = new HostPort("h", 2) })],
         };
 
-        Assert.Equal(own, Plain(SynchronousKeeper.First(
+        Assert.Equal(own, Plain(SynchronousStandbyLoop.First(
             SynchronousList.Parse("FIRST 1 (pg01, pg03)"), config, config.Nodes[1], n => there.Split(' ').Contains(n), n => n == suspended, n => n != spare, last)));
     }
 

@@ -6,7 +6,7 @@ using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
-/// <summary>An agent looks, <see cref="NodeDecider"/> decides, and the agent does it.</summary>
+/// <summary>An agent looks, <see cref="NodeRule"/> decides, and the agent does it.</summary>
 internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Seat seat, ListKeeper keeper) : IProtocolMoves
 {
     public IEnumerable<Move> Enabled(ProtocolState s, ProtocolNode n)

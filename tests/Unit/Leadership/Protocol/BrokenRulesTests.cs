@@ -50,7 +50,7 @@ public sealed class BrokenRulesTests(ITestOutputHelper output)
 
     [Fact]
     public void An_election_that_counts_no_votes_loses_a_commit() => output.Caught(
-        Invariants.NothingIsLost, Some(Larger with { Elect = s => ElectionPolicy.Decide(s with { Synchronous = s.Synchronous! with { Count = 0, Previous = null } }), Kinds = ProtocolFaults.CrashServer }));
+        Invariants.NothingIsLost, Some(Larger with { Elect = s => ElectionRule.Decide(s with { Synchronous = s.Synchronous! with { Count = 0, Previous = null } }), Kinds = ProtocolFaults.CrashServer }));
 
     [Fact]
     public void An_agent_that_starts_its_primary_whoever_leads_makes_two_writers() => output.Caught(
@@ -58,7 +58,7 @@ public sealed class BrokenRulesTests(ITestOutputHelper output)
         EveryOrder.Of(
             Small with
             {
-                Decide = s => s.Server is { State: NodeState.Crashed, Role: NodeRole.Primary } ? NodeAction.Start : NodeDecider.Decide(s), Kinds = ProtocolFaults.FreezeAgent,
+                Decide = s => s.Server is { State: NodeState.Crashed, Role: NodeRole.Primary } ? NodeAction.Start : NodeRule.Decide(s), Kinds = ProtocolFaults.FreezeAgent,
             },
             14));
 

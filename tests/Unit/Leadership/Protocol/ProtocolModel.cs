@@ -8,7 +8,7 @@ namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
 /// <summary>
 /// The protocol of the leader's lease as steps between states: a store with leases, and nodes with a server, an agent and a guard each. What is decided is decided by
-/// the product's own rules (<see cref="NodeDecider"/>, <see cref="ElectionPolicy"/>, <see cref="CrashRule"/>, <see cref="SynchronousPolicyRule"/>,
+/// the product's own rules (<see cref="NodeRule"/>, <see cref="ElectionRule"/>, <see cref="CrashRule"/>, <see cref="SynchronousPolicyRule"/>,
 /// <see cref="LeaderTiming"/>); the model only carries it out, in any order that the world allows.
 /// </summary>
 /// <remarks>

@@ -47,10 +47,10 @@ internal sealed record ProtocolSetup
     public ProtocolRules Rules { get; init; } = new();
 
     /// <summary>The rule of an agent.</summary>
-    public Func<NodeSituation, NodeAction> Decide { get; init; } = NodeDecider.Decide;
+    public Func<NodeSituation, NodeAction> Decide { get; init; } = NodeRule.Decide;
 
     /// <summary>The rule of an election.</summary>
-    public Func<ElectionSituation, ElectionVerdict> Elect { get; init; } = ElectionPolicy.Decide;
+    public Func<ElectionSituation, ElectionVerdict> Elect { get; init; } = ElectionRule.Decide;
 
     public int KillAfter => Rules.Margin ? ProtocolClock.KillAfter : ProtocolClock.TimeToLive;
 

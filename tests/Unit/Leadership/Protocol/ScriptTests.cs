@@ -129,8 +129,8 @@ public sealed class ScriptTests(ITestOutputHelper output)
                 Nodes = 2, Standbys = 0, Commits = 0, Suspensions = 1, Kinds = ProtocolFaults.FreezeAgent,
 
                 // An agent that knows it asks for no votes, and what its look found may be older than the leader's last word.
-                Decide = s => NodeDecider.Decide(s with { LastLeader = s.LastLeader is { } last ? last with { Unguarded = false } : null }),
-                Elect = s => ElectionPolicy.Decide(knows ? s : s with { LastLeader = s.LastLeader! with { Unguarded = false } }),
+                Decide = s => NodeRule.Decide(s with { LastLeader = s.LastLeader is { } last ? last with { Unguarded = false } : null }),
+                Elect = s => ElectionRule.Decide(knows ? s : s with { LastLeader = s.LastLeader! with { Unguarded = false } }),
             },
             new(MoveKind.Suspend), new(MoveKind.Look, A), new(MoveKind.Freeze, A), new(MoveKind.Resume), new(MoveKind.Time, 0, 30), new(MoveKind.LeaseEnds, 0, 1),
             new(MoveKind.Look, B), new(MoveKind.Vote, B, B), new(MoveKind.Decide, B), new(MoveKind.TakeArrives, B), new(MoveKind.TakeHeard, B), new(MoveKind.Serve, B));

@@ -1,0 +1,179 @@
+using System.Text.Json;
+using PgCluster.Engine.Store;
+using PgCluster.Engine.Topology;
+
+namespace PgCluster.Engine.Pacemaker;
+
+/// <summary>
+/// Keeps Pacemaker as the store says: in maintenance mode while the cluster is suspended, no node in standby that is back in service, no constraint of a failover that does not run. Every agent does this, and what an
+/// administrator has set without us is left alone.
+/// </summary>
+internal sealed class PendingCleanups(PacemakerContext node)
+{
+    /// <summary>Held by the agent that takes something back.</summary>
+    private const string Lock = "/pacemaker_debts/";
+
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
+
+    /// <summary>One look at what is asked for and what is owed.</summary>
+    /// <param name="look">What Pacemaker says.</param>
+    /// <param name="isSuspended">Whether the cluster is suspended.</param>
+    /// <param name="cancellationToken">Ends it.</param>
+    public async Task TurnAsync(PacemakerSnapshot look, bool isSuspended, CancellationToken cancellationToken)
+    {
+        if (look.Roles is null)
+        {
+            return;
+        }
+
+        // Looked at again: the first look may be older than maintenance that somebody else began, and than the suspension.
+        if (isSuspended && !look.Report.InMaintenance && await node.LookAsync(cancellationToken).ConfigureAwait(false) is { Roles: not null, Report.InMaintenance: false })
+        {
+            await DoAsync(new PendingCleanup(CleanupKind.Maintenance, "", StoreKeys.Suspended, 0), cancellationToken).ConfigureAwait(false);
+        }
+
+        if ((await DueAsync(cancellationToken).ConfigureAwait(false)).Count > 0)
+        {
+            await TakeBackDueAsync(cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Changes something in Pacemaker, and writes down before that it has to be taken back.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.LockLost"/>: the key that it was to be done for is gone; nothing was done, or it was taken back.</exception>
+    public Task DoAsync(PendingCleanup debt, CancellationToken cancellationToken) => DoAsync(debt, ct => SetAsync(debt, true, ct), cancellationToken);
+
+    /// <summary>As <see cref="DoAsync(PendingCleanup, CancellationToken)"/>, for a change that takes more than its debt says.</summary>
+    public async Task DoAsync(PendingCleanup debt, Func<CancellationToken, Task> change, CancellationToken cancellationToken)
+    {
+        var entry = await node.Store.GetAsync(debt.While, cancellationToken).ConfigureAwait(false);
+        var commit = entry is null || (debt.Revision != 0 && entry.CreateRevision != debt.Revision)
+            ? new StoreCommit(false, 0)
+            : await node.Store.CommitAsync(
+                [new StoreCondition.CreateRevisionIs(debt.While, entry.CreateRevision)], [new StoreOperation.Put(debt.Key, debt.ToJson())], cancellationToken).ConfigureAwait(false);
+        if (!commit.Succeeded)
+        {
+            throw Gone(debt);
+        }
+
+        var changing = change(cancellationToken);
+        await changing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        // An agent that stood still meanwhile changes Pacemaker after the others have taken that back, and nobody would know of it. Whoever asked may have given up by now.
+        using var budget = new CancellationTokenSource(node.Config.Pacemaker.CommandTimeout + node.Config.Etcd.Timeout, node.Time);
+        var record = PendingCleanup.FromJson((await node.Store.GetAsync(debt.Key, budget.Token).ConfigureAwait(false))?.Value);
+        if (record is null || (record == debt && await IsDueAsync(debt, budget.Token).ConfigureAwait(false)))
+        {
+            await TakeBackAsync(debt, budget.Token).ConfigureAwait(false);
+            PacemakerLog.TakenBack(node.Logger, debt.Kind, debt.Target, debt.While);
+            throw Gone(debt);
+        }
+
+        await changing.ConfigureAwait(false);
+        PacemakerLog.Mirrored(node.Logger, debt.Kind, debt.Target, debt.While);
+    }
+
+    /// <summary>Takes something back, and strikes it out after that.</summary>
+    public async Task TakeBackAsync(PendingCleanup debt, CancellationToken cancellationToken)
+    {
+        await SetAsync(debt, false, cancellationToken).ConfigureAwait(false);
+        await node.Store.DeleteAsync(debt.Key, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>One agent at a time, by a list read after the others were done: one that came late would take back what an administrator has set since.</summary>
+    private async Task TakeBackDueAsync(CancellationToken cancellationToken)
+    {
+        if (await node.Store.GetLockAsync(Lock, cancellationToken).ConfigureAwait(false) is not null)
+        {
+            return;
+        }
+
+        IStoreLock held;
+        try
+        {
+            held = await node.Store.AcquireLockAsync(Lock, new LockHolder(node.Self.Name, "what is owed to Pacemaker"), node.Config.Agent.StateTtl, Patience, cancellationToken).ConfigureAwait(false);
+        }
+        catch (PgClusterException e) when (e.Reason == Reason.LockHeld)
+        {
+            // Another one is at it, and the next look sees what is left.
+            return;
+        }
+
+        await using (held.ConfigureAwait(false))
+        {
+            foreach (var debt in await DueAsync(cancellationToken).ConfigureAwait(false))
+            {
+                await TakeBackAsync(debt, cancellationToken).ConfigureAwait(false);
+                PacemakerLog.TakenBack(node.Logger, debt.Kind, debt.Target, debt.While);
+            }
+        }
+    }
+
+    private async Task<IReadOnlyList<PendingCleanup>> DueAsync(CancellationToken cancellationToken)
+    {
+        var due = new List<PendingCleanup>();
+        foreach (var entry in (await node.Store.ListAsync(PendingCleanup.Prefix, cancellationToken).ConfigureAwait(false)).Entries)
+        {
+            if (PendingCleanup.FromJson(entry.Value) is { } debt && await IsDueAsync(debt, cancellationToken).ConfigureAwait(false))
+            {
+                due.Add(debt);
+            }
+        }
+
+        return due;
+    }
+
+    private async Task<bool> IsDueAsync(PendingCleanup debt, CancellationToken cancellationToken)
+    {
+        var entry = await node.Store.GetAsync(debt.While, cancellationToken).ConfigureAwait(false);
+        return entry is null || (debt.Revision != 0 && entry.CreateRevision != debt.Revision);
+    }
+
+    private PgClusterException Gone(PendingCleanup debt) => new(Reason.LockLost, $"{debt.While}, for which Pacemaker was to be changed, is gone") { Target = node.Self.Name };
+
+    /// <summary>Does it or takes it back; a move, which takes a target, is only taken back.</summary>
+    private Task SetAsync(PendingCleanup debt, bool on, CancellationToken cancellationToken) => debt.Kind switch
+    {
+        CleanupKind.Maintenance => node.Pacemaker.SetMaintenanceAsync(on, cancellationToken),
+        CleanupKind.Standby => node.Pacemaker.SetStandbyAsync(debt.Target, on, cancellationToken),
+        _ => node.Pacemaker.ClearAsync(debt.Target, cancellationToken),
+    };
+}
+
+/// <summary>
+/// Something that was changed in Pacemaker on behalf of somebody, and is taken back as soon as the key it was done for is gone from the store: by whoever did it, or, when that is gone too, by any agent.
+/// </summary>
+/// <param name="Kind">What was changed.</param>
+/// <param name="Target">The group that was moved, or the node that was put in standby; empty for maintenance.</param>
+/// <param name="While">The key: a lock, or a suspension.</param>
+/// <param name="Revision">Create-revision that the key has to have; 0 for any.</param>
+public sealed record PendingCleanup(CleanupKind Kind, string Target, string While, long Revision)
+{
+    /// <summary>Prefix of their keys.</summary>
+    public const string Prefix = "/pacemaker/";
+
+    /// <summary>The key it stands under.</summary>
+    public string Key => KeyOf(Kind, Target);
+
+    /// <summary>As JSON.</summary>
+    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.PendingCleanup);
+
+    /// <summary>The key of a debt.</summary>
+    public static string KeyOf(CleanupKind kind, string target) =>
+        Prefix + kind.ToString().ToLowerInvariant() + (target.Length > 0 ? "/" + target : "");
+
+    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    public static PendingCleanup? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.PendingCleanup);
+}
+
+/// <summary>What can be owed to Pacemaker.</summary>
+public enum CleanupKind
+{
+    /// <summary>A constraint that a failover left: it is cleared.</summary>
+    Move = 0,
+
+    /// <summary>Maintenance mode: it ends.</summary>
+    Maintenance,
+
+    /// <summary>A node in standby: it may run servers again.</summary>
+    Standby,
+}
