@@ -3,7 +3,7 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Playground;
 
 /// <summary>The directory below which playgrounds are, and the user they run under.</summary>
-internal sealed class BaseDirectory
+internal sealed class BaseDirectory(string? path, TimeProvider time)
 {
     private const UnixFileMode Shared =
         UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute
@@ -12,15 +12,7 @@ internal sealed class BaseDirectory
     private static readonly TimeSpan LockPoll = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan LockTimeout = TimeSpan.FromSeconds(60);
 
-    private readonly TimeProvider _time;
-
-    internal BaseDirectory(string? path, TimeProvider time)
-    {
-        _time = time;
-        Root = Path.GetFullPath(path ?? DefaultPath());
-    }
-
-    internal string Root { get; }
+    internal string Root { get; } = Path.GetFullPath(path ?? DefaultPath());
 
     /// <summary>Who to run as: the user postgres when this process is root, null for the user it is already.</summary>
     internal OsAccount? Account { get; } = !OsAccount.IsRoot
@@ -91,7 +83,7 @@ internal sealed class BaseDirectory
     /// <summary>Takes a lock that other processes see too; it goes with its holder.</summary>
     internal async Task<IDisposable> LockAsync(string name, CancellationToken cancellationToken)
     {
-        var began = _time.GetTimestamp();
+        var began = time.GetTimestamp();
         while (true)
         {
             try
@@ -99,9 +91,9 @@ internal sealed class BaseDirectory
                 using var rights = FileRights.Of(Account);
                 return new FileStream(Path.Combine(Root, name), FileMode.OpenOrCreate, Account is null ? FileAccess.ReadWrite : FileAccess.Read, FileShare.None);
             }
-            catch (IOException) when (_time.GetElapsedTime(began) < LockTimeout)
+            catch (IOException) when (time.GetElapsedTime(began) < LockTimeout)
             {
-                await Task.Delay(LockPoll, _time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(LockPoll, time, cancellationToken).ConfigureAwait(false);
             }
             catch (IOException e)
             {

@@ -6,29 +6,20 @@ using PgCluster.Adapters.Grpc;
 namespace PgCluster.Adapters.Etcd;
 
 /// <summary>Calls to etcd as one: several members, a deadline for each try, the user's token, errors with their reason.</summary>
-internal sealed class EtcdClient : IDisposable
+internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger log) : IDisposable
 {
-    private readonly EtcdEndpoint[] _endpoints;
+    private readonly EtcdEndpoint[] _endpoints = [.. options.Endpoints.Select(endpoint => new EtcdEndpoint(endpoint, options, time))];
     private readonly SemaphoreSlim _authenticating = new(1, 1);
     private volatile string? _token;
     private int _current;
 
-    public EtcdClient(EtcdOptions options, TimeProvider time, ILogger log)
-    {
-        Options = options;
-        Time = time;
-        Log = log;
-        Keys = new EtcdKeyspace(options.Namespace);
-        _endpoints = [.. options.Endpoints.Select(endpoint => new EtcdEndpoint(endpoint, options, time))];
-    }
+    public EtcdOptions Options { get; } = options;
 
-    public EtcdOptions Options { get; }
+    public TimeProvider Time { get; } = time;
 
-    public TimeProvider Time { get; }
+    public ILogger Log { get; } = log;
 
-    public ILogger Log { get; }
-
-    public EtcdKeyspace Keys { get; }
+    public EtcdKeyspace Keys { get; } = new EtcdKeyspace(options.Namespace);
 
     public IReadOnlyList<EtcdEndpoint> Endpoints => _endpoints;
 

@@ -3,30 +3,16 @@ using Grpc.Core;
 namespace PgCluster.Adapters.Etcd;
 
 /// <summary>The time one call of the store has, over all its tries on all members.</summary>
-internal sealed class RequestBudget
+internal sealed class RequestBudget(TimeSpan forTries, TimeSpan firstTry, int members, TimeProvider time, CancellationToken caller)
 {
-    private readonly TimeProvider _time;
-    private readonly TimeSpan _forTries;
-    private readonly TimeSpan _firstTry;
-    private readonly int _members;
-    private readonly long _start;
+    private readonly long _start = time.GetTimestamp();
 
     // Short, so that the first member to have a leader again is found while it is news.
     private readonly Backoff _backoff = new(TimeSpan.FromMilliseconds(100));
     private int _failures;
 
-    public RequestBudget(TimeSpan forTries, TimeSpan firstTry, int members, TimeProvider time, CancellationToken caller)
-    {
-        _time = time;
-        _forTries = forTries;
-        _firstTry = firstTry;
-        _members = members;
-        _start = time.GetTimestamp();
-        Caller = caller;
-    }
-
     /// <summary>The caller's token.</summary>
-    public CancellationToken Caller { get; }
+    public CancellationToken Caller { get; } = caller;
 
     /// <summary>The last failure; null when there was none.</summary>
     public RpcException? LastFailure { get; private set; }
@@ -47,8 +33,8 @@ internal sealed class RequestBudget
     /// <param name="factor">How many times longer than others this call takes by its nature.</param>
     public TimeSpan NextTry(int factor = 1)
     {
-        var left = _forTries - _time.GetElapsedTime(_start);
-        var length = _firstTry * factor * Math.Pow(2, Math.Min(_failures / _members, 16));
+        var left = forTries - time.GetElapsedTime(_start);
+        var length = firstTry * factor * Math.Pow(2, Math.Min(_failures / members, 16));
         return length < left ? length : left;
     }
 
@@ -57,6 +43,6 @@ internal sealed class RequestBudget
     {
         LastFailure = failure;
         CertificateRefusals = EtcdErrors.IsCertificateRefusal(failure) ? CertificateRefusals + 1 : 0;
-        return ++_failures % _members == 0 ? _backoff.Next() : TimeSpan.Zero;
+        return ++_failures % members == 0 ? _backoff.Next() : TimeSpan.Zero;
     }
 }

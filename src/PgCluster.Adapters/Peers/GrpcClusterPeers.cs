@@ -14,20 +14,10 @@ using PgCluster.Protos.V1;
 namespace PgCluster.Adapters.Peers;
 
 /// <summary>Reaches agents and keepers over gRPC; one peer an address, kept until it is disposed.</summary>
-public sealed class GrpcClusterPeers : IClusterPeers, IDisposable
+public sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) : IClusterPeers, IDisposable
 {
-    private readonly ClusterConfig _config;
-    private readonly TimeProvider _time;
-    private readonly GrpcTlsOptions? _tls;
+    private readonly GrpcTlsOptions? _tls = config.Tls.Enabled ? new GrpcTlsOptions(config.Tls.CaFile, config.Tls.CertFile, config.Tls.KeyFile) : null;
     private readonly ConcurrentDictionary<string, Lazy<Peer>> _peers = new(StringComparer.Ordinal);
-
-    /// <summary>Makes the peers of the cluster of <paramref name="config"/>; connects with the first call to each.</summary>
-    public GrpcClusterPeers(ClusterConfig config, TimeProvider time)
-    {
-        _config = config;
-        _time = time;
-        _tls = config.Tls.Enabled ? new GrpcTlsOptions(config.Tls.CaFile, config.Tls.CertFile, config.Tls.KeyFile) : null;
-    }
 
     /// <inheritdoc/>
     public INodeAgent Node(string name) => new GrpcNodeAgent(name, new NodeAgent.NodeAgentClient(Agent(name)));
@@ -41,8 +31,8 @@ public sealed class GrpcClusterPeers : IClusterPeers, IDisposable
         var (peer, who) = (At(keeper), $"the keeper of pooler {name}");
 
         // What pgsql-cluster-manager's agent does not tell of its pooler is in the configuration.
-        var pgcm = peer.HasPgcm && _config.Poolers.FirstOrDefault(p => p.Name == name) is { } known
-            ? new PgcmPoolerAgent(_config.Name, known, peer, new Failover.FailoverClient(peer.Pgcm(who, Reason.PoolerUnreachable)), _time)
+        var pgcm = peer.HasPgcm && config.Poolers.FirstOrDefault(p => p.Name == name) is { } known
+            ? new PgcmPoolerAgent(config.Name, known, peer, new Failover.FailoverClient(peer.Pgcm(who, Reason.PoolerUnreachable)), time)
             : null;
         return new GrpcPoolerAgent(name, new PoolerKeeper.PoolerKeeperClient(peer.Ours(who, Reason.PoolerUnreachable)), pgcm);
     }
@@ -50,16 +40,16 @@ public sealed class GrpcClusterPeers : IClusterPeers, IDisposable
     /// <inheritdoc/>
     public IDaemonControl Daemons(string keeper)
     {
-        var who = _config.Nodes.FirstOrDefault(n => n.Agent.ToString() == keeper) is { } node
+        var who = config.Nodes.FirstOrDefault(n => n.Agent.ToString() == keeper) is { } node
             ? $"the agent of {node.Name}"
-            : $"the proxy of {_config.Poolers.FirstOrDefault(p => p.Keeper.ToString() == keeper)?.Name ?? "no pooler of the configuration"}";
+            : $"the proxy of {config.Poolers.FirstOrDefault(p => p.Keeper.ToString() == keeper)?.Name ?? "no pooler of the configuration"}";
         return new GrpcDaemonControl(new DaemonKeeper.DaemonKeeperClient(At(keeper).Ours(who, Reason.AgentUnreachable)));
     }
 
     /// <inheritdoc/>
     public async Task<bool> PostgresAnswersAsync(string host, int port, CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(_config.Postgres.ConnectTimeout, _time);
+        using var budget = new CancellationTokenSource(config.Postgres.ConnectTimeout, time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
         using var client = new TcpClient();
         try
@@ -89,14 +79,14 @@ public sealed class GrpcClusterPeers : IClusterPeers, IDisposable
 
     private CallInvoker Agent(string name)
     {
-        var node = _config.Nodes.FirstOrDefault(n => n.Name == name) ?? throw new PgClusterException(
-            Reason.NodeNotFound, $"no node is named {name}; there are {string.Join(", ", _config.Nodes.Select(n => n.Name))}") { Target = name };
+        var node = config.Nodes.FirstOrDefault(n => n.Name == name) ?? throw new PgClusterException(
+            Reason.NodeNotFound, $"no node is named {name}; there are {string.Join(", ", config.Nodes.Select(n => n.Name))}") { Target = name };
         return At(node.Agent.ToString()).Ours($"the agent of {name}", Reason.AgentUnreachable);
     }
 
     private Peer At(string address) => _peers.GetOrAdd(address, a => new Lazy<Peer>(() => new Peer(
         a,
-        _config.Manager == ClusterManager.Pacemaker ? _config.Nodes.FirstOrDefault(n => n.Agent.ToString() == a)?.Pgcm : null,
-        new GrpcConnectionOptions { ConnectTimeout = _config.Failover.HealthCheckTimeout, Tls = _tls },
-        _time))).Value;
+        config.Manager == ClusterManager.Pacemaker ? config.Nodes.FirstOrDefault(n => n.Agent.ToString() == a)?.Pgcm : null,
+        new GrpcConnectionOptions { ConnectTimeout = config.Failover.HealthCheckTimeout, Tls = _tls },
+        time))).Value;
 }

@@ -11,26 +11,16 @@ namespace PgCluster.Adapters.Peers;
 /// <summary>
 /// An agent or a keeper of ours at its address, or what is in its place yet: pgsql-cluster-manager's agent, at an address of its own and in plain text. It is that where nobody listens for ours and the other one answers.
 /// </summary>
-internal sealed class Peer : IDisposable
+/// <param name="address">host:port of ours.</param>
+/// <param name="pgcm">Where pgsql-cluster-manager's service is; null for nowhere.</param>
+/// <param name="options">How ours are connected to.</param>
+/// <param name="time">The clock.</param>
+internal sealed class Peer(string address, HostPort? pgcm, GrpcConnectionOptions options, TimeProvider time) : IDisposable
 {
-    private readonly TimeSpan _budget;
-    private readonly TimeProvider _time;
-    private readonly GrpcChannel _ours;
-    private readonly GrpcChannel? _pgcm;
+    private readonly TimeSpan _budget = options.ConnectTimeout;
+    private readonly GrpcChannel _ours = GrpcConnection.Open(new Uri($"{(options.Tls is null ? "http" : "https")}://{address}"), options);
+    private readonly GrpcChannel? _pgcm = pgcm is null ? null : GrpcConnection.Open(new Uri($"http://{pgcm}"), options with { Tls = null });
     private volatile bool _isPgcm;
-
-    /// <summary>Makes a peer; connects with the first call.</summary>
-    /// <param name="address">host:port of ours.</param>
-    /// <param name="pgcm">Where pgsql-cluster-manager's service is; null for nowhere.</param>
-    /// <param name="options">How ours are connected to.</param>
-    /// <param name="time">The clock.</param>
-    public Peer(string address, HostPort? pgcm, GrpcConnectionOptions options, TimeProvider time)
-    {
-        _budget = options.ConnectTimeout;
-        _time = time;
-        _ours = GrpcConnection.Open(new Uri($"{(options.Tls is null ? "http" : "https")}://{address}"), options);
-        _pgcm = pgcm is null ? null : GrpcConnection.Open(new Uri($"http://{pgcm}"), options with { Tls = null });
-    }
 
     /// <summary>Whether pgsql-cluster-manager's could be there.</summary>
     public bool HasPgcm => _pgcm is not null;
@@ -88,7 +78,7 @@ internal sealed class Peer : IDisposable
         try
         {
             var client = new Failover.FailoverClient(_pgcm);
-            var answer = await GrpcConnection.WithinAsync(_budget, _time, call => client.health_checkAsync(new Empty(), call), null, cancellationToken).ConfigureAwait(false);
+            var answer = await GrpcConnection.WithinAsync(_budget, time, call => client.health_checkAsync(new Empty(), call), null, cancellationToken).ConfigureAwait(false);
             return answer.Status == HealthCheckResponse.Types.Status.Healthy;
         }
         catch (RpcException)

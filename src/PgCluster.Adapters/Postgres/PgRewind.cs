@@ -8,35 +8,16 @@ namespace PgCluster.Adapters.Postgres;
 /// pg_rewind, made safe to repeat. It removes and overwrites the very WAL that it would need for a second try, so that is copied first; and a second try on
 /// a directory it had finished would take that for a crashed primary. Both are put back before it runs again.
 /// </summary>
-internal sealed class PgRewind
+internal sealed class PgRewind(
+    string dataDirectory, string binDirectory, string configFile, UpstreamLink link, RejoinTools tools, OsAccount? owner, TimeProvider time)
 {
-    private readonly string _dataDirectory;
-    private readonly string _binDirectory;
-    private readonly string[] _configFile;
-    private readonly string[] _serverArguments;
-    private readonly UpstreamLink _link;
-    private readonly RejoinTools _tools;
-    private readonly RewindWork _work;
-    private readonly OsAccount? _owner;
-    private readonly TimeProvider _time;
-
-    internal PgRewind(
-        string dataDirectory, string binDirectory, string configFile, UpstreamLink link, RejoinTools tools, OsAccount? owner, TimeProvider time)
-    {
-        _dataDirectory = dataDirectory;
-        _binDirectory = binDirectory;
-        _configFile = configFile.Length > 0 ? ["--config-file=" + configFile] : [];
-        _serverArguments = PackagedServer.Arguments(PostgresBinaries.ReadMajor(dataDirectory), configFile);
-        _link = link;
-        _tools = tools;
-        _owner = owner;
-        _time = time;
-        _work = new RewindWork(dataDirectory);
-    }
+    private readonly string[] _configFile = configFile.Length > 0 ? ["--config-file=" + configFile] : [];
+    private readonly string[] _serverArguments = PackagedServer.Arguments(PostgresBinaries.ReadMajor(dataDirectory), configFile);
+    private readonly RewindWork _work = new(dataDirectory);
 
     private string SourceFile => Path.Combine(_work.Root, "source");
 
-    private string ControlPath => Path.Combine(_dataDirectory, "global", "pg_control");
+    private string ControlPath => Path.Combine(dataDirectory, "global", "pg_control");
 
     private string SavedControl => Path.Combine(_work.Wal, "pg_control");
 
@@ -44,15 +25,15 @@ internal sealed class PgRewind
     /// <returns>False when there was nothing to take back.</returns>
     internal async Task<bool> RunAsync(CancellationToken cancellationToken)
     {
-        await _tools.EndLeftoversAsync(cancellationToken).ConfigureAwait(false);
+        await tools.EndLeftoversAsync(cancellationToken).ConfigureAwait(false);
 
         // Up to 15 a source whose first checkpoint after its promotion is not done yet still says the old timeline: pg_rewind would find nothing to do.
-        var connection = await _link.OpenAsync(cancellationToken).ConfigureAwait(false);
+        var connection = await link.OpenAsync(cancellationToken).ConfigureAwait(false);
         await using (connection.ConfigureAwait(false))
         {
             if (await PostgresConnection.ScalarAsync(connection, "SELECT pg_is_in_recovery()", cancellationToken).ConfigureAwait(false) == "True")
             {
-                throw new PgClusterException(Reason.PostgresUnavailable, $"{_link.Upstream.Name} is a standby: a rewind needs a primary as its source.");
+                throw new PgClusterException(Reason.PostgresUnavailable, $"{link.Upstream.Name} is a standby: a rewind needs a primary as its source.");
             }
 
             await PostgresConnection.ScalarAsync(connection, "CHECKPOINT", cancellationToken).ConfigureAwait(false);
@@ -65,19 +46,19 @@ internal sealed class PgRewind
 
         if (_work.Phase == RewindPhase.None)
         {
-            _work.Create(_owner);
-            NodeFiles.Copy(_dataDirectory, NodeFiles.Find(_dataDirectory), _work.OwnFiles, _owner);
-            _work.Enter(RewindPhase.Recovering, _owner);
+            _work.Create(owner);
+            NodeFiles.Copy(dataDirectory, NodeFiles.Find(dataDirectory), _work.OwnFiles, owner);
+            _work.Enter(RewindPhase.Recovering, owner);
         }
 
         // Cut short, it is no standby that can be started: its agent has to bring it back anew. Not before the phase stands there, or it would look like a primary that was shut down.
-        DurableFile.Delete(Path.Combine(_dataDirectory, "standby.signal"));
+        DurableFile.Delete(Path.Combine(dataDirectory, "standby.signal"));
 
         if (_work.Phase == RewindPhase.Recovering)
         {
             await ShutDownCleanAsync(cancellationToken).ConfigureAwait(false);
             await SaveAsync(cancellationToken).ConfigureAwait(false);
-            _work.Enter(RewindPhase.Rewinding, _owner);
+            _work.Enter(RewindPhase.Rewinding, owner);
         }
         else if (_work.Phase == RewindPhase.Rewinding)
         {
@@ -87,10 +68,10 @@ internal sealed class PgRewind
         if (_work.Phase == RewindPhase.Rewinding)
         {
             await RewindAsync(cancellationToken).ConfigureAwait(false);
-            _work.Enter(RewindPhase.Rewound, _owner);
+            _work.Enter(RewindPhase.Rewound, owner);
         }
 
-        NodeFiles.Restore(_work.OwnFiles, _dataDirectory, _owner);
+        NodeFiles.Restore(_work.OwnFiles, dataDirectory, owner);
         var changed = !File.Exists(SavedControl) || !File.ReadAllBytes(ControlPath).AsSpan().SequenceEqual(File.ReadAllBytes(SavedControl));
         if (!changed)
         {
@@ -106,7 +87,7 @@ internal sealed class PgRewind
         string? kept = null;
         if (keepCopy && Directory.Exists(_work.Wal))
         {
-            var name = $"{DataDirectoryProcesses.RealPath(_dataDirectory)}.diverged-{_time.GetUtcNow().ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture)}";
+            var name = $"{DataDirectoryProcesses.RealPath(dataDirectory)}.diverged-{time.GetUtcNow().ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture)}";
             kept = name;
             for (var i = 2; Directory.Exists(kept); i++)
             {
@@ -122,7 +103,7 @@ internal sealed class PgRewind
 
     private async Task ShutDownCleanAsync(CancellationToken cancellationToken)
     {
-        var control = await ControlFile.ReadAsync(_dataDirectory, () => _binDirectory, _time, cancellationToken).ConfigureAwait(false);
+        var control = await ControlFile.ReadAsync(dataDirectory, () => binDirectory, time, cancellationToken).ConfigureAwait(false);
         if (control.IsClean)
         {
             return;
@@ -130,44 +111,44 @@ internal sealed class PgRewind
 
         // pg_rewind would do the same, but not for a crashed standby: a stand-alone server refuses to be one. Its WAL goes beyond the fork, and
         // all of that is taken back right after.
-        DurableFile.Delete(Path.Combine(_dataDirectory, "standby.signal"));
-        DurableFile.Delete(Path.Combine(_dataDirectory, "recovery.signal"));
-        await _tools.RunAsync(
-            "postgres", ["--single", .. _serverArguments, "-D", _dataDirectory, "template1"], new Dictionary<string, string?>(), cancellationToken).ConfigureAwait(false);
+        DurableFile.Delete(Path.Combine(dataDirectory, "standby.signal"));
+        DurableFile.Delete(Path.Combine(dataDirectory, "recovery.signal"));
+        await tools.RunAsync(
+            "postgres", ["--single", .. _serverArguments, "-D", dataDirectory, "template1"], new Dictionary<string, string?>(), cancellationToken).ConfigureAwait(false);
     }
 
     private async Task SaveAsync(CancellationToken cancellationToken)
     {
-        var control = await ControlData.ReadAsync(_dataDirectory, _binDirectory, _owner, _time, cancellationToken).ConfigureAwait(false);
-        var upstream = await _link.ReadAsync(cancellationToken).ConfigureAwait(false);
-        var own = OwnWal.Read(_dataDirectory, control);
+        var control = await ControlData.ReadAsync(dataDirectory, binDirectory, owner, time, cancellationToken).ConfigureAwait(false);
+        var upstream = await link.ReadAsync(cancellationToken).ConfigureAwait(false);
+        var own = OwnWal.Read(dataDirectory, control);
         var fork = own.History.ForkFrom(upstream.History)?.Lsn ?? Lsn.Zero;
         if (Directory.Exists(_work.Wal))
         {
             Directory.Delete(_work.Wal, recursive: true);
         }
 
-        PrivateDirectory.Create(_work.Wal, _owner);
+        PrivateDirectory.Create(_work.Wal, owner);
         foreach (var segment in own.SegmentsSinceCheckpointBefore(fork))
         {
             cancellationToken.ThrowIfCancellationRequested();
-            PrivateDirectory.CopyFile(segment, Path.Combine(_work.Wal, Path.GetFileName(segment)), _owner);
+            PrivateDirectory.CopyFile(segment, Path.Combine(_work.Wal, Path.GetFileName(segment)), owner);
         }
 
-        PrivateDirectory.CopyFile(ControlPath, SavedControl, _owner);
-        DurableFile.Write(SourceFile, Line(upstream.History), UnixFileMode.UserRead | UnixFileMode.UserWrite, _owner);
+        PrivateDirectory.CopyFile(ControlPath, SavedControl, owner);
+        DurableFile.Write(SourceFile, Line(upstream.History), UnixFileMode.UserRead | UnixFileMode.UserWrite, owner);
     }
 
     /// <summary>What an earlier try copied is of no use where the timeline it came from was given up: a clone is.</summary>
     private async Task RefuseAnotherSourceAsync(CancellationToken cancellationToken)
     {
         var saved = await File.ReadAllTextAsync(SourceFile, cancellationToken).ConfigureAwait(false);
-        var upstream = await _link.ReadAsync(cancellationToken).ConfigureAwait(false);
+        var upstream = await link.ReadAsync(cancellationToken).ConfigureAwait(false);
         if (!Line(upstream.History).StartsWith(saved, StringComparison.Ordinal))
         {
             throw new PgClusterException(
                 Reason.PostgresUnavailable,
-                $"A rewind of '{_dataDirectory}' was cut short, and {_link.Upstream.Name} does not continue the timeline it was to follow then: it has to be cloned.");
+                $"A rewind of '{dataDirectory}' was cut short, and {link.Upstream.Name} does not continue the timeline it was to follow then: it has to be cloned.");
         }
     }
 
@@ -181,36 +162,36 @@ internal sealed class PgRewind
     {
         foreach (var saved in Directory.EnumerateFiles(_work.Wal).Where(path => path != SavedControl))
         {
-            PrivateDirectory.CopyFile(saved, Path.Combine(_dataDirectory, "pg_wal", Path.GetFileName(saved)), _owner);
+            PrivateDirectory.CopyFile(saved, Path.Combine(dataDirectory, "pg_wal", Path.GetFileName(saved)), owner);
         }
 
         // Written by an earlier try, it would send recovery to where the source was then.
-        File.Delete(Path.Combine(_dataDirectory, "backup_label"));
-        PrivateDirectory.CopyFile(SavedControl, ControlPath, _owner);
+        File.Delete(Path.Combine(dataDirectory, "backup_label"));
+        PrivateDirectory.CopyFile(SavedControl, ControlPath, owner);
 
         // The data directory's own configuration decides what pg_rewind runs with.
-        NodeFiles.Restore(_work.OwnFiles, _dataDirectory, _owner);
+        NodeFiles.Restore(_work.OwnFiles, dataDirectory, owner);
     }
 
     private async Task RewindAsync(CancellationToken cancellationToken)
     {
-        var (source, environment) = _link.SuperuserArguments("pgcluster-rewind");
+        var (source, environment) = link.SuperuserArguments("pgcluster-rewind");
 
         // It learned to look for the configuration elsewhere in version 15.
-        var canAsk = _configFile.Length == 0 || PostgresBinaries.ReadMajor(_dataDirectory) >= 15;
-        string[] archive = canAsk && await _tools.HasRestoreCommandAsync(_serverArguments, cancellationToken).ConfigureAwait(false) ? ["--restore-target-wal", .. _configFile] : [];
-        await _tools.RunAsync(
+        var canAsk = _configFile.Length == 0 || PostgresBinaries.ReadMajor(dataDirectory) >= 15;
+        string[] archive = canAsk && await tools.HasRestoreCommandAsync(_serverArguments, cancellationToken).ConfigureAwait(false) ? ["--restore-target-wal", .. _configFile] : [];
+        await tools.RunAsync(
             "pg_rewind",
-            ["--target-pgdata=" + _dataDirectory, "--source-server=" + source, "--no-ensure-shutdown", .. archive],
+            ["--target-pgdata=" + dataDirectory, "--source-server=" + source, "--no-ensure-shutdown", .. archive],
             environment, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>pg_rewind counts only what a standby has replayed; what it merely received stands in the way as well.</summary>
     private async Task CutReceivedAsync(CancellationToken cancellationToken)
     {
-        var control = await ControlData.ReadAsync(_dataDirectory, _binDirectory, _owner, _time, cancellationToken).ConfigureAwait(false);
-        var own = OwnWal.Read(_dataDirectory, control);
-        var upstream = await _link.ReadAsync(cancellationToken).ConfigureAwait(false);
+        var control = await ControlData.ReadAsync(dataDirectory, binDirectory, owner, time, cancellationToken).ConfigureAwait(false);
+        var own = OwnWal.Read(dataDirectory, control);
+        var upstream = await link.ReadAsync(cancellationToken).ConfigureAwait(false);
         if (own.History.ForkFrom(upstream.History) is { Lsn: { } fork } && own.End > fork)
         {
             own.CutAt(fork);

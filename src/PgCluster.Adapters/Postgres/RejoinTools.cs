@@ -7,40 +7,25 @@ namespace PgCluster.Adapters.Postgres;
 /// Runs PostgreSQL's programs on a data directory that is being made, rewound or cloned. They go on when the agent that started them dies, so each carries a mark,
 /// and the next agent ends it before it touches the directory.
 /// </summary>
-internal sealed class RejoinTools
+internal sealed class RejoinTools(string node, string dataDirectory, string binDirectory, OsAccount? owner, TimeProvider time)
 {
     private const string Mark = "PGCLUSTER_REJOIN";
     private const int QuotedLines = 8;
     private static readonly TimeSpan KillPoll = TimeSpan.FromMilliseconds(5);
-
-    private readonly string _node;
-    private readonly string _dataDirectory;
-    private readonly string _binDirectory;
-    private readonly OsAccount? _owner;
-    private readonly TimeProvider _time;
-
-    internal RejoinTools(string node, string dataDirectory, string binDirectory, OsAccount? owner, TimeProvider time)
-    {
-        _node = node;
-        _dataDirectory = dataDirectory;
-        _binDirectory = binDirectory;
-        _owner = owner;
-        _time = time;
-    }
 
     /// <summary>Runs one to its end; however long that takes, only the token bounds it.</summary>
     /// <exception cref="PgClusterException">With its last lines when it fails.</exception>
     internal async Task<string> RunAsync(
         string program, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string?> environment, CancellationToken cancellationToken, string? input = null)
     {
-        var command = new ProgramCommand(Path.Combine(_binDirectory, program), arguments)
+        var command = new ProgramCommand(Path.Combine(binDirectory, program), arguments)
         {
-            Account = _owner,
+            Account = owner,
             WorkingDirectory = "/",
             Input = input,
-            Environment = new Dictionary<string, string?>(environment) { [Mark] = _dataDirectory, ["LC_ALL"] = "C" },
+            Environment = new Dictionary<string, string?>(environment) { [Mark] = dataDirectory, ["LC_ALL"] = "C" },
         };
-        var result = await ProgramRunner.RunAsync(command, Timeout.InfiniteTimeSpan, _time, cancellationToken).ConfigureAwait(false);
+        var result = await ProgramRunner.RunAsync(command, Timeout.InfiniteTimeSpan, time, cancellationToken).ConfigureAwait(false);
         if (result.ExitCode == 0)
         {
             return result.Output;
@@ -51,9 +36,9 @@ internal sealed class RejoinTools
             Reason.PostgresUnavailable,
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"'{program}' failed on PostgreSQL of {_node} with exit code {result.ExitCode}:\n{string.Join('\n', lines.TakeLast(QuotedLines))}"))
+                $"'{program}' failed on PostgreSQL of {node} with exit code {result.ExitCode}:\n{string.Join('\n', lines.TakeLast(QuotedLines))}"))
         {
-            Target = _node,
+            Target = node,
         };
     }
 
@@ -68,12 +53,12 @@ internal sealed class RejoinTools
     /// <param name="configuration">See <see cref="HasRestoreCommandAsync"/>.</param>
     /// <param name="cancellationToken">Ends it.</param>
     internal async Task<string> ReadSettingAsync(string name, IReadOnlyList<string> configuration, CancellationToken cancellationToken) =>
-        (await RunAsync("postgres", ["-D", _dataDirectory, .. configuration, "-C", name], new Dictionary<string, string?>(), cancellationToken).ConfigureAwait(false)).Trim();
+        (await RunAsync("postgres", ["-D", dataDirectory, .. configuration, "-C", name], new Dictionary<string, string?>(), cancellationToken).ConfigureAwait(false)).Trim();
 
     /// <summary>Ends what an agent that died left running on this data directory.</summary>
     internal async Task EndLeftoversAsync(CancellationToken cancellationToken)
     {
-        while (ProcessStat.AllPids().Where(pid => ProcessStat.HasEnvironment(pid, Mark, _dataDirectory))
+        while (ProcessStat.AllPids().Where(pid => ProcessStat.HasEnvironment(pid, Mark, dataDirectory))
             .Select(ProcessIdentity.Find).OfType<ProcessIdentity>().ToList() is { Count: > 0 } left)
         {
             foreach (var process in left)
@@ -81,7 +66,7 @@ internal sealed class RejoinTools
                 process.Signal(UnixSignal.Kill);
             }
 
-            await Task.Delay(KillPoll, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(KillPoll, time, cancellationToken).ConfigureAwait(false);
         }
     }
 }

@@ -8,7 +8,7 @@ namespace PgCluster.Adapters.Postgres;
 /// Reads the frames of WAL records from the segments of a server that does not run, to find where its WAL ends. pg_waldump would say so only in the words
 /// of an error. The layout is the same in PostgreSQL 14 to 18.
 /// </summary>
-internal sealed class WalReader : IDisposable
+internal sealed class WalReader(string walDirectory, TimelineHistory history, int segmentBytes, int pageBytes) : IDisposable
 {
     private const int RecordHeader = 24;
     private const int PageHeader = 24;
@@ -21,20 +21,10 @@ internal sealed class WalReader : IDisposable
     // PostgreSQL refuses to write a longer one.
     private const uint MaxRecord = 1020U << 20;
 
-    private readonly string _directory;
-    private readonly TimelineHistory _history;
-    private readonly ulong _segmentBytes;
-    private readonly byte[] _page;
+    private readonly ulong _segmentBytes = (ulong)segmentBytes;
+    private readonly byte[] _page = new byte[pageBytes];
     private ulong _pageAt = ulong.MaxValue;
     private (ulong Number, FileStream? File) _segment = (ulong.MaxValue, null);
-
-    internal WalReader(string walDirectory, TimelineHistory history, int segmentBytes, int pageBytes)
-    {
-        _directory = walDirectory;
-        _history = history;
-        _segmentBytes = (ulong)segmentBytes;
-        _page = new byte[pageBytes];
-    }
 
     /// <summary>Ends a search for the end of much WAL.</summary>
     internal CancellationToken Cancellation { get; init; }
@@ -199,9 +189,9 @@ internal sealed class WalReader : IDisposable
         }
 
         _segment.File?.Dispose();
-        var file = _history.Switches.Select(ended => ended.Timeline).Append(_history.Timeline).Reverse()
-            .Where(timeline => _history.BeginOf(timeline).Value / _segmentBytes <= number)
-            .Select(timeline => Path.Combine(_directory, WalSegment.Name(timeline, number, _segmentBytes)))
+        var file = history.Switches.Select(ended => ended.Timeline).Append(history.Timeline).Reverse()
+            .Where(timeline => history.BeginOf(timeline).Value / _segmentBytes <= number)
+            .Select(timeline => Path.Combine(walDirectory, WalSegment.Name(timeline, number, _segmentBytes)))
             .FirstOrDefault(File.Exists);
         _segment = (number, file is null ? null : new FileStream(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete, 1 << 17));
         return _segment.File;

@@ -8,35 +8,19 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Election;
 
 /// <summary>What the winner of an election does: clients wait, it takes the leadership, is promoted and published, clients go on.</summary>
-internal sealed class Takeover
+/// <param name="contacts">The keepers of the poolers.</param>
+/// <param name="config">The cluster.</param>
+/// <param name="time">The clock.</param>
+/// <param name="self">The winner.</param>
+/// <param name="began">When the election began.</param>
+/// <param name="clock">The same as a timestamp.</param>
+internal sealed class Takeover(
+    PoolerConnections contacts, ClusterConfig config, TimeProvider time, NodeConfig self, DateTimeOffset began, long clock)
 {
     // A pooler on a host that is lost does not answer, and the next attempt must not wait for it.
     private static readonly TimeSpan GiveUpBudget = TimeSpan.FromMilliseconds(250);
 
-    private readonly PoolerConnections _contacts;
-    private readonly ClusterConfig _config;
-    private readonly TimeProvider _time;
-    private readonly NodeConfig _self;
-    private readonly DateTimeOffset _began;
-    private readonly long _clock;
     private readonly List<StepReport> _steps = [];
-
-    /// <summary>Makes the takeover of one election.</summary>
-    /// <param name="contacts">The keepers of the poolers.</param>
-    /// <param name="config">The cluster.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="self">The winner.</param>
-    /// <param name="began">When the election began.</param>
-    /// <param name="clock">The same as a timestamp.</param>
-    public Takeover(PoolerConnections contacts, ClusterConfig config, TimeProvider time, NodeConfig self, DateTimeOffset began, long clock)
-    {
-        _contacts = contacts;
-        _config = config;
-        _time = time;
-        _self = self;
-        _began = began;
-        _clock = clock;
-    }
 
     /// <summary>Runs it, and returns what the history is to say. Null when the leadership was not to be had any more; nothing was changed then.</summary>
     /// <param name="ballot">The election that this node has won.</param>
@@ -44,12 +28,12 @@ internal sealed class Takeover
     public async Task<OperationReport?> RunAsync(ElectionBallot ballot, Func<ElectionBallot, OperationDecision, Task<Promotion?>> takeAndPromote)
     {
         var lost = ballot.LastLeader!;
-        var decided = new OperationDecision(Guid.CreateVersion7(_began).ToString("n"), DecisionState.Promoted, lost.Node, _self.Name);
+        var decided = new OperationDecision(Guid.CreateVersion7(began).ToString("n"), DecisionState.Promoted, lost.Node, self.Name);
         Step("vote", string.Join(",", ballot.Verdict!.Candidates.Select(c => c.Node)), TimeSpan.Zero, ballot.Verdict.Evidence);
 
-        var pause = new PromotionPause(_contacts, _config, _time, lost.Term, $"agent of {_self.Name}");
+        var pause = new PromotionPause(contacts, config, time, lost.Term, $"agent of {self.Name}");
         pause.Begin();
-        var started = _time.GetElapsedTime(_clock);
+        var started = time.GetElapsedTime(clock);
         Promotion? promotion = null;
         try
         {
@@ -60,7 +44,7 @@ internal sealed class Takeover
             // Whoever else leads by now ends the pause of the same id too; nobody may be left waiting for that.
             if (promotion is null)
             {
-                using var budget = new CancellationTokenSource(GiveUpBudget, _time);
+                using var budget = new CancellationTokenSource(GiveUpBudget, time);
                 await pause.EndAsync(null, budget.Token).ConfigureAwait(false);
             }
         }
@@ -70,33 +54,33 @@ internal sealed class Takeover
             return null;
         }
 
-        Step(FailoverSteps.Promote, _self.Name, started, string.Create(
+        Step(FailoverSteps.Promote, self.Name, started, string.Create(
             CultureInfo.InvariantCulture,
             $"timeline {promotion.Timeline}, writable after {promotion.PromotedMs:0} ms, published after {promotion.PublishedMs:0.0} ms more"));
-        started = _time.GetElapsedTime(_clock);
-        using (var budget = new CancellationTokenSource(_config.Failover.ResumeTimeout, _time))
+        started = time.GetElapsedTime(clock);
+        using (var budget = new CancellationTokenSource(config.Failover.ResumeTimeout, time))
         {
-            Step(FailoverSteps.Resume, "", started, await pause.EndAsync(new PoolerTarget(new PrimaryAddress(_self.Host, _self.Port)), budget.Token).ConfigureAwait(false));
+            Step(FailoverSteps.Resume, "", started, await pause.EndAsync(new PoolerTarget(new PrimaryAddress(self.Host, self.Port)), budget.Token).ConfigureAwait(false));
         }
 
         return new OperationReport
         {
             Id = decided.Id,
             Kind = "takeover",
-            Cluster = _config.Name,
+            Cluster = config.Name,
             Outcome = OperationOutcome.Succeeded,
             OldPrimary = lost.Node,
-            NewPrimary = _self.Name,
+            NewPrimary = self.Name,
             Forced = true,
             Timeline = promotion.Timeline,
             Why = lost.Left is { } left ? $"{lost.Node} gave its leadership back: {left}" : $"the lease of {lost.Node} ended",
-            Actor = $"agent of {_self.Name}",
-            StartedAt = _began,
-            DurationSeconds = _time.GetElapsedTime(_clock).TotalSeconds,
+            Actor = $"agent of {self.Name}",
+            StartedAt = began,
+            DurationSeconds = time.GetElapsedTime(clock).TotalSeconds,
             Steps = _steps,
         };
     }
 
     private void Step(string name, string node, TimeSpan started, string detail) => _steps.Add(new StepReport(
-        name, StepPhase.Run, node, started.TotalSeconds, (_time.GetElapsedTime(_clock) - started).TotalSeconds, true, detail));
+        name, StepPhase.Run, node, started.TotalSeconds, (time.GetElapsedTime(clock) - started).TotalSeconds, true, detail));
 }

@@ -15,11 +15,11 @@ namespace PgCluster.Engine.Events;
 /// Turns what changes in the store into what happened to the cluster. It remembers what it was told and nothing else: the same events at the same moments give the same
 /// records. One caller at a time.
 /// </summary>
-public sealed class ClusterEventTranslator
+/// <param name="config">The cluster as its file has it; the members in the store are laid over it.</param>
+public sealed class ClusterEventTranslator(ClusterConfig config)
 {
-    private readonly ClusterConfig _config;
     private readonly Dictionary<string, StoreEntry> _members = new(StringComparer.Ordinal);
-    private readonly string _primaryKey;
+    private readonly string _primaryKey = config.Etcd.PrimaryKey;
     private readonly Dictionary<string, long> _known = new(StringComparer.Ordinal);
     private readonly Dictionary<string, HealthState> _health = new(StringComparer.Ordinal);
     private readonly PauseTranslator _pauses = new();
@@ -35,18 +35,8 @@ public sealed class ClusterEventTranslator
     private long _listed;
     private DateTimeOffset _now;
 
-    /// <summary>Makes a translator that knows nothing.</summary>
-    /// <param name="config">The cluster as its file has it; the members in the store are laid over it.</param>
-    public ClusterEventTranslator(ClusterConfig config)
-    {
-        ArgumentNullException.ThrowIfNull(config);
-        _config = config;
-        Nodes = config.Nodes;
-        _primaryKey = config.Etcd.PrimaryKey;
-    }
-
     /// <summary>The nodes that the cluster has now.</summary>
-    public IReadOnlyList<NodeConfig> Nodes { get; private set; }
+    public IReadOnlyList<NodeConfig> Nodes { get; private set; } = config.Nodes;
 
     /// <summary>Takes over how everything stands; the first event of a watch.</summary>
     /// <param name="everything">Every key of the cluster.</param>
@@ -274,7 +264,7 @@ public sealed class ClusterEventTranslator
         _vacated = null;
         _out.Add(new ClusterEvent
         {
-            Cluster = _config.Name,
+            Cluster = config.Name,
             Kind = why is null ? ClusterEventKind.LeaderLost : ClusterEventKind.LeaderGivenBack,
             Node = gone.Leader.Node,
             Why = why ?? "",
@@ -359,11 +349,11 @@ public sealed class ClusterEventTranslator
         });
     }
 
-    private ClusterEvent Event(ClusterEventKind kind) => new() { Cluster = _config.Name, Kind = kind, Revision = _revision, ObservedAt = _now };
+    private ClusterEvent Event(ClusterEventKind kind) => new() { Cluster = config.Name, Kind = kind, Revision = _revision, ObservedAt = _now };
 
     private double? Since(DateTimeOffset? moment) => moment is { } then ? (_now - then).TotalSeconds : null;
 
-    private void Overlay() => Nodes = MemberOverlay.Apply(_config, Members.From([.. _members.Values])).Nodes;
+    private void Overlay() => Nodes = MemberOverlay.Apply(config, Members.From([.. _members.Values])).Nodes;
 
     private string? NodeAt(string address) =>
         PrimaryAddress.TryParse(address, out var parsed) ? Nodes.FirstOrDefault(n => n.Host == parsed.Host && n.Port == parsed.Port)?.Name : null;

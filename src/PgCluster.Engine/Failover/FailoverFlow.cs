@@ -7,29 +7,15 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Failover;
 
 /// <summary>Assesses, plans and runs failovers: carries out what <see cref="FailoverPlanner"/> decided.</summary>
-public sealed class FailoverFlow
+public sealed class FailoverFlow(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
-    private readonly IClusterStore _store;
-    private readonly IClusterPeers _peers;
-    private readonly ClusterObserver _observer;
-    private readonly ClusterConfig _config;
-    private readonly TimeProvider _time;
-
-    /// <summary>Makes a flow for the cluster of <paramref name="config"/>.</summary>
-    public FailoverFlow(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
-    {
-        _store = store;
-        _peers = peers;
-        _observer = new ClusterObserver(store, peers, config, time);
-        _config = config;
-        _time = time;
-    }
+    private readonly ClusterObserver _observer = new(store, peers, config, time);
 
     /// <summary>Looks at the cluster and says what a failover would do and whether it may. Changes nothing.</summary>
     public async Task<FailoverAssessment> AssessAsync(FailoverRequest request, CancellationToken cancellationToken)
     {
         var view = await _observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
-        var assessment = FailoverPlanner.Assess(view, request, _config.Failover, Guid.CreateVersion7(_time.GetUtcNow()).ToString("n"));
+        var assessment = FailoverPlanner.Assess(view, request, config.Failover, Guid.CreateVersion7(time.GetUtcNow()).ToString("n"));
         if (view.Manager != ClusterManager.Pacemaker || assessment.Plan is not { Steps.Count: > 0, To: { } target } plan)
         {
             return assessment;
@@ -50,10 +36,10 @@ public sealed class FailoverFlow
     public async Task<OperationReport> RunAsync(
         OperationPlan plan, FailoverRequest request, IOperationObserver? observer, CancellationToken cancellationToken)
     {
-        IFailoverRun run = _config.Manager == ClusterManager.Pacemaker
-            ? new PacemakerFailoverRun(_store, _peers, _observer, _config, _time, plan, request)
-            : new FailoverRun(_store, _peers, _config, _time, plan, request);
-        var runner = new OperationRunner(_time, _config.Failover.UndoTimeout, observer);
+        IFailoverRun run = config.Manager == ClusterManager.Pacemaker
+            ? new PacemakerFailoverRun(store, peers, _observer, config, time, plan, request)
+            : new FailoverRun(store, peers, config, time, plan, request);
+        var runner = new OperationRunner(time, config.Failover.UndoTimeout, observer);
         OperationResult result;
         await using (run.ConfigureAwait(false))
         {
@@ -76,11 +62,11 @@ public sealed class FailoverFlow
     private async Task<PreflightCheck> SimulateAsync(string target, CancellationToken cancellationToken)
     {
         const string Name = PreflightCheck.PacemakerWouldDo;
-        using var budget = new CancellationTokenSource(_config.Pacemaker.QueryTimeout * 3, _time);
+        using var budget = new CancellationTokenSource(config.Pacemaker.QueryTimeout * 3, time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
         try
         {
-            var actions = await _peers.AnyAsync(_config, target, agent => agent.SimulateMoveAsync(target, linked.Token)).ConfigureAwait(false);
+            var actions = await peers.AnyAsync(config, target, agent => agent.SimulateMoveAsync(target, linked.Token)).ConfigureAwait(false);
             return actions.Count > 0
                 ? new PreflightCheck(Name, CheckStatus.Passed, string.Join("; ", actions))
                 : new PreflightCheck(Name, CheckStatus.Failed, $"Pacemaker would do nothing when it is asked to move the primary to {target}", "crm_simulate --live-check -s says what keeps it", Reason.TargetNotEligible);
@@ -95,6 +81,6 @@ public sealed class FailoverFlow
     public Task RecordAsync(OperationReport report)
     {
         ArgumentNullException.ThrowIfNull(report);
-        return OperationHistory.TryAddAsync(_store, report, _config.Failover.UndoTimeout, _time);
+        return OperationHistory.TryAddAsync(store, report, config.Failover.UndoTimeout, time);
     }
 }

@@ -10,31 +10,14 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Failover;
 
 /// <summary>One run of a plan where the agents themselves move the primary: gives each of its steps what carries it out, and keeps what one step leaves for the next.</summary>
-internal sealed class FailoverRun : IFailoverRun
+internal sealed class FailoverRun(
+    IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time, OperationPlan plan, FailoverRequest request) : IFailoverRun
 {
-    private readonly IClusterStore _store;
-    private readonly IClusterPeers _peers;
-    private readonly ClusterConfig _config;
-    private readonly TimeProvider _time;
-    private readonly OperationPlan _plan;
-    private readonly FailoverRequest _request;
-    private readonly FailoverFrame _frame;
+    private readonly FailoverFrame _frame = new(store, peers, config, time, plan, request);
     private bool _isDecided;
 
-    public FailoverRun(
-        IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time, OperationPlan plan, FailoverRequest request)
-    {
-        _store = store;
-        _peers = peers;
-        _config = config;
-        _time = time;
-        _plan = plan;
-        _request = request;
-        _frame = new FailoverFrame(store, peers, config, time, plan, request);
-    }
-
     /// <inheritdoc/>
-    public string? Primary => Promotion is null && !_isDecided ? _plan.From : _plan.To;
+    public string? Primary => Promotion is null && !_isDecided ? plan.From : plan.To;
 
     /// <inheritdoc/>
     public Promotion? Promotion { get; private set; }
@@ -42,18 +25,18 @@ internal sealed class FailoverRun : IFailoverRun
     /// <inheritdoc/>
     public PostgresShutdown? Shutdown { get; private set; }
 
-    private FailoverConfig Options => _config.Failover;
+    private FailoverConfig Options => config.Failover;
 
     private NodeConfig Target => _frame.Target;
 
     private OperationToken Token => _frame.Token;
 
     /// <inheritdoc/>
-    public IReadOnlyList<OperationStep> Steps() => [.. _plan.Steps.Select(step => _frame.Step(step) ?? step.Name switch
+    public IReadOnlyList<OperationStep> Steps() => [.. plan.Steps.Select(step => _frame.Step(step) ?? step.Name switch
     {
         FailoverSteps.Lock => new OperationStep(step, LockAsync) { FinallyAsync = UnlockAsync },
         FailoverSteps.Recheck => new OperationStep(step, _frame.Guarded(RecheckAsync)),
-        FailoverSteps.Cascade => new OperationStep(step, _frame.Guarded(ct => CascadeAsync(FailoverFrame.Names(step), ct))) { UndoAsync = ct => FollowAsync(FailoverFrame.Names(step), _plan.From!, ct) },
+        FailoverSteps.Cascade => new OperationStep(step, _frame.Guarded(ct => CascadeAsync(FailoverFrame.Names(step), ct))) { UndoAsync = ct => FollowAsync(FailoverFrame.Names(step), plan.From!, ct) },
         FailoverSteps.Stop => new OperationStep(step, _frame.Guarded(StopAsync)) { UndoAsync = RestartAsync },
         FailoverSteps.Prove => new OperationStep(step, _frame.Guarded(ProveAsync)),
         FailoverSteps.Promote => new OperationStep(step, _frame.Guarded(PromoteAsync)),
@@ -66,9 +49,9 @@ internal sealed class FailoverRun : IFailoverRun
     private async Task<string> LockAsync(CancellationToken cancellationToken)
     {
         var held = await _frame.LockAsync(cancellationToken).ConfigureAwait(false);
-        var announced = await _store.CommitAsync(
+        var announced = await store.CommitAsync(
             [new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision)],
-            [new StoreOperation.Put(StoreKeys.Operation, new OperationDecision(_plan.Id, DecisionState.Running, _plan.From, Target.Name).ToJson())],
+            [new StoreOperation.Put(StoreKeys.Operation, new OperationDecision(plan.Id, DecisionState.Running, plan.From, Target.Name).ToJson())],
             cancellationToken).ConfigureAwait(false);
         return announced.Succeeded ? held : throw new PgClusterException(Reason.LockLost, "the lock was gone before the operation could be announced");
     }
@@ -87,46 +70,46 @@ internal sealed class FailoverRun : IFailoverRun
     private async Task<string> RecheckAsync(CancellationToken cancellationToken)
     {
         await _frame.RecheckAsync(cancellationToken).ConfigureAwait(false);
-        var target = _peers.Node(Target.Name).GetStatusAsync(cancellationToken);
-        if (!_plan.Forced)
+        var target = peers.Node(Target.Name).GetStatusAsync(cancellationToken);
+        if (!plan.Forced)
         {
             await _frame.RecheckPrimaryAsync(cancellationToken).ConfigureAwait(false);
         }
 
         var server = (await target.ConfigureAwait(false)).Postgres;
-        var ready = server.State == NodeState.Running || (_plan.Forced && server.State == NodeState.NotStreaming);
+        var ready = server.State == NodeState.Running || (plan.Forced && server.State == NodeState.NotStreaming);
         if (server.Role != NodeRole.Standby || !ready)
         {
             throw new PgClusterException(Reason.PlanStale, $"{Target.Name} is {server.Role} and {server.State} now: {server.Evidence}") { Target = Target.Name };
         }
 
         // The old primary may have been back since the plan was made, and have acknowledged commits that only another standby has.
-        if (_plan.Forced && !_request.AllowDataLoss
-            && await new DataLossCheck(_store, _peers, _config, _time, Target.Name).FindRiskAsync(server, _plan.From, cancellationToken).ConfigureAwait(false) is { } risk)
+        if (plan.Forced && !request.AllowDataLoss
+            && await new DataLossCheck(store, peers, config, time, Target.Name).FindRiskAsync(server, plan.From, cancellationToken).ConfigureAwait(false) is { } risk)
         {
             throw new PgClusterException(Reason.PlanStale, $"acknowledged commits may be lost now: {risk}") { Target = Target.Name };
         }
 
-        return string.Create(CultureInfo.InvariantCulture, $"revision {_plan.Revision}, {Target.Name} has replayed {server.ReplayLsn}");
+        return string.Create(CultureInfo.InvariantCulture, $"revision {plan.Revision}, {Target.Name} has replayed {server.ReplayLsn}");
     }
 
     private async Task<string> StopAsync(CancellationToken cancellationToken)
     {
-        Shutdown = await _peers.Node(_plan.From!).StopPrimaryAsync(Token, Target.Name, _frame.PauseLeft, cancellationToken).ConfigureAwait(false);
+        Shutdown = await peers.Node(plan.From!).StopPrimaryAsync(Token, Target.Name, _frame.PauseLeft, cancellationToken).ConfigureAwait(false);
         return Shutdown.Clean
             ? string.Create(CultureInfo.InvariantCulture, $"shutdown checkpoint at {Shutdown.CheckpointLsn}, timeline {Shutdown.Timeline}")
-            : throw new PgClusterException(Reason.PostgresUnavailable, $"{_plan.From} did not shut down cleanly") { Target = _plan.From };
+            : throw new PgClusterException(Reason.PostgresUnavailable, $"{plan.From} did not shut down cleanly") { Target = plan.From };
     }
 
     private async Task<string> RestartAsync(CancellationToken cancellationToken)
     {
-        await _peers.Node(_plan.From!).RestartPrimaryAsync(Token, cancellationToken).ConfigureAwait(false);
-        return $"{_plan.From} is the primary again";
+        await peers.Node(plan.From!).RestartPrimaryAsync(Token, cancellationToken).ConfigureAwait(false);
+        return $"{plan.From} is the primary again";
     }
 
     private async Task<string> ProveAsync(CancellationToken cancellationToken)
     {
-        var replayed = await _peers.Node(Target.Name).WaitForReplayAsync(Shutdown!.CheckpointLsn, cancellationToken).ConfigureAwait(false);
+        var replayed = await peers.Node(Target.Name).WaitForReplayAsync(Shutdown!.CheckpointLsn, cancellationToken).ConfigureAwait(false);
         return $"{Target.Name} has replayed {replayed}, past {Shutdown.CheckpointLsn}";
     }
 
@@ -134,12 +117,12 @@ internal sealed class FailoverRun : IFailoverRun
     {
         try
         {
-            Promotion = await _peers.Node(Target.Name).PromoteAsync(Token, cancellationToken).ConfigureAwait(false);
+            Promotion = await peers.Node(Target.Name).PromoteAsync(Token, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is not PgClusterException { Reason: Reason.PlanStale or Reason.LockLost })
         {
             // Whether the agent decided before it went silent is not known. Deciding for the old primary settles it either way.
-            using var budget = new CancellationTokenSource(Options.LockTimeout, _time);
+            using var budget = new CancellationTokenSource(Options.LockTimeout, time);
             if (await AbandonAsync(budget.Token).ConfigureAwait(false))
             {
                 throw new PgClusterException(Reason.PlanStale, $"{Target.Name} was not promoted, and the operation was abandoned: {e.Message}", e) { Target = Target.Name };
@@ -160,7 +143,7 @@ internal sealed class FailoverRun : IFailoverRun
     /// <summary>Decides for the old primary. False when the target was decided for already.</summary>
     private async Task<bool> AbandonAsync(CancellationToken cancellationToken)
     {
-        var decision = await DecisionLog.DecideAsync(_store, _plan.Id, DecisionState.Abandoned, 0, [], cancellationToken).ConfigureAwait(false);
+        var decision = await DecisionLog.DecideAsync(store, plan.Id, DecisionState.Abandoned, 0, [], cancellationToken).ConfigureAwait(false);
         _isDecided = decision.State == DecisionState.Promoted;
         return !_isDecided;
     }
@@ -168,7 +151,7 @@ internal sealed class FailoverRun : IFailoverRun
     private async Task<string> CascadeAsync(string[] nodes, CancellationToken cancellationToken)
     {
         // It only makes the gap shorter: a standby that cannot cascade soon follows after the promotion like any other.
-        using var budget = new CancellationTokenSource(Options.FollowTimeout / 6, _time);
+        using var budget = new CancellationTokenSource(Options.FollowTimeout / 6, time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
         try
         {
@@ -176,25 +159,25 @@ internal sealed class FailoverRun : IFailoverRun
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
-            return $"left as it was: {e.Message}; {await FollowAsync(nodes, _plan.From!, cancellationToken).ConfigureAwait(false)}";
+            return $"left as it was: {e.Message}; {await FollowAsync(nodes, plan.From!, cancellationToken).ConfigureAwait(false)}";
         }
     }
 
     private async Task<string> FollowAsync(string[] nodes, string upstreamName, CancellationToken cancellationToken)
     {
-        var node = _config.Nodes.First(n => n.Name == upstreamName);
+        var node = config.Nodes.First(n => n.Name == upstreamName);
         var upstream = new UpstreamAddress(node.Name, node.Host, node.Port);
         var left = new ConcurrentDictionary<string, string>(StringComparer.Ordinal);
         await AtOnce.EachAsync(nodes, async name =>
         {
             try
             {
-                await _peers.Node(name).FollowAsync(Token, upstream, cancellationToken).ConfigureAwait(false);
+                await peers.Node(name).FollowAsync(Token, upstream, cancellationToken).ConfigureAwait(false);
             }
             catch (PgClusterException e) when (e.Reason == Reason.AgentUnreachable)
             {
                 // Whoever took a node out of service may have switched it off since the plan was made.
-                if (!(await NodeSuspensions.ReadAsync(_store, cancellationToken).ConfigureAwait(false)).TryGetValue(name, out var suspension))
+                if (!(await NodeSuspensions.ReadAsync(store, cancellationToken).ConfigureAwait(false)).TryGetValue(name, out var suspension))
                 {
                     throw;
                 }

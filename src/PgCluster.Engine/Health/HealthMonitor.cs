@@ -11,44 +11,27 @@ namespace PgCluster.Engine.Health;
 /// One observer: looks at all nodes at once, keeps its own view of each, and writes what it saw as one key under its lease; again health.interval after the end
 /// of that. A store that fails is logged and outlived; the own view goes on without it.
 /// </summary>
-public sealed class HealthMonitor
+/// <param name="observer">Its name: no two observers may have the same; an agent's is that of its node.</param>
+/// <param name="config">The cluster.</param>
+/// <param name="store">Where it writes.</param>
+/// <param name="peers">The way to the nodes.</param>
+/// <param name="time">The clock.</param>
+/// <param name="logger">Where errors of the store go.</param>
+public sealed class HealthMonitor(
+    string observer, ClusterConfig config, IClusterStore store, IClusterPeers peers, TimeProvider time, ILogger<HealthMonitor> logger)
 {
-    private readonly string _observer;
-    private readonly ClusterConfig _config;
-    private readonly IClusterStore _store;
-    private readonly NodeProber _prober;
-    private readonly TimeProvider _time;
-    private readonly ILogger _logger;
-    private readonly Dictionary<string, NodeHealthTracker> _nodes;
+    private readonly NodeProber _prober = new(peers, config, config.Health.ProbeTimeout, time);
+    private readonly Dictionary<string, NodeHealthTracker> _nodes = config.Nodes.ToDictionary(n => n.Name, n => new NodeHealthTracker(n.Name, time), StringComparer.Ordinal);
     private readonly TaskCompletionSource _firstRound = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private IStoreLease? _lease;
     private long _writtenAt;
     private volatile bool _written;
 
-    /// <summary>Makes an observer that has seen nothing.</summary>
-    /// <param name="observer">Its name: no two observers may have the same; an agent's is that of its node.</param>
-    /// <param name="config">The cluster.</param>
-    /// <param name="store">Where it writes.</param>
-    /// <param name="peers">The way to the nodes.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="logger">Where errors of the store go.</param>
-    public HealthMonitor(
-        string observer, ClusterConfig config, IClusterStore store, IClusterPeers peers, TimeProvider time, ILogger<HealthMonitor> logger)
-    {
-        _observer = observer;
-        _config = config;
-        _store = store;
-        _prober = new NodeProber(peers, config, config.Health.ProbeTimeout, time);
-        _time = time;
-        _logger = logger;
-        _nodes = config.Nodes.ToDictionary(n => n.Name, n => new NodeHealthTracker(n.Name, time), StringComparer.Ordinal);
-    }
-
     /// <summary>Completes once, when the first round is written, whatever it found: until then this observer has no say.</summary>
     public Task FirstRound => _firstRound.Task;
 
     /// <summary>How long ago a round was written last; null before the first.</summary>
-    public TimeSpan? SinceWritten => _written ? _time.GetElapsedTime(Interlocked.Read(ref _writtenAt)) : null;
+    public TimeSpan? SinceWritten => _written ? time.GetElapsedTime(Interlocked.Read(ref _writtenAt)) : null;
 
     /// <summary>This observer's own view of a node.</summary>
     public HealthState LocalState(string node) => _nodes.GetValueOrDefault(node)?.State ?? HealthState.Unknown;
@@ -58,7 +41,7 @@ public sealed class HealthMonitor
 
     /// <summary>The servers as their agents described them at the last look, within health.failover_timeout.</summary>
     public IReadOnlyList<PostgresStatus> Servers =>
-        [.. _nodes.Values.Select(n => n.Last).Where(p => p is not null && _time.GetElapsedTime(p.StartedAt) < _config.Health.FailoverTimeout).Select(p => p!.Report?.Postgres).OfType<PostgresStatus>()];
+        [.. _nodes.Values.Select(n => n.Last).Where(p => p is not null && time.GetElapsedTime(p.StartedAt) < config.Health.FailoverTimeout).Select(p => p!.Report?.Postgres).OfType<PostgresStatus>()];
 
     /// <summary>True while every agent answers.</summary>
     public bool HearsAll => Servers.Count == _nodes.Count;
@@ -79,7 +62,7 @@ public sealed class HealthMonitor
             {
                 await LookAsync(cancellationToken).ConfigureAwait(false);
                 await TryWriteAsync(cancellationToken).ConfigureAwait(false);
-                await Task.Delay(_config.Health.Interval, _time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(config.Health.Interval, time, cancellationToken).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -107,7 +90,7 @@ public sealed class HealthMonitor
             node.Record(probe);
             if (node.State != before)
             {
-                HealthLog.Turned(_logger, _observer, probe.Node, node.State, probe.Detail);
+                HealthLog.Turned(logger, observer, probe.Node, node.State, probe.Detail);
             }
         }
     }
@@ -115,23 +98,23 @@ public sealed class HealthMonitor
     private async Task TryWriteAsync(CancellationToken cancellationToken)
     {
         // One budget for lease and key: a store that hangs must not keep the next look at the nodes waiting for long.
-        using var budget = new CancellationTokenSource(_config.Etcd.Timeout, _time);
+        using var budget = new CancellationTokenSource(config.Etcd.Timeout, time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
         try
         {
             await WriteAsync(linked.Token).ConfigureAwait(false);
-            Interlocked.Exchange(ref _writtenAt, _time.GetTimestamp());
+            Interlocked.Exchange(ref _writtenAt, time.GetTimestamp());
             _written = true;
             _firstRound.TrySetResult();
         }
         catch (PgClusterException e)
         {
-            HealthLog.WriteFailed(_logger, _observer, e.Message);
+            HealthLog.WriteFailed(logger, observer, e.Message);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             HealthLog.WriteFailed(
-                _logger, _observer, string.Create(CultureInfo.InvariantCulture, $"no answer within {_config.Etcd.Timeout.TotalSeconds:0.###} s (etcd.timeout)"));
+                logger, observer, string.Create(CultureInfo.InvariantCulture, $"no answer within {config.Etcd.Timeout.TotalSeconds:0.###} s (etcd.timeout)"));
         }
     }
 
@@ -143,11 +126,11 @@ public sealed class HealthMonitor
             await lost.DisposeAsync().ConfigureAwait(false);
         }
 
-        _lease ??= await _store.GrantLeaseAsync(_config.Health.ObserverTimeout, cancellationToken).ConfigureAwait(false);
+        _lease ??= await store.GrantLeaseAsync(config.Health.ObserverTimeout, cancellationToken).ConfigureAwait(false);
 
         // The ages are taken last: whatever came before has made them older.
-        var report = new HealthReport(_observer, _time.GetUtcNow(), [.. _nodes.Values.Select(n => n.Vote()).OfType<HealthVote>()]);
-        await _store.PutAsync(StoreKeys.Health + _observer, report.ToJson(), _lease, cancellationToken).ConfigureAwait(false);
+        var report = new HealthReport(observer, time.GetUtcNow(), [.. _nodes.Values.Select(n => n.Vote()).OfType<HealthVote>()]);
+        await store.PutAsync(StoreKeys.Health + observer, report.ToJson(), _lease, cancellationToken).ConfigureAwait(false);
     }
 }
 

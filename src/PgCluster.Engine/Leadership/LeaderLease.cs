@@ -8,29 +8,14 @@ namespace PgCluster.Engine.Leadership;
 /// This node's hold of the leadership: takes it, renews it, and says in time when it cannot be renewed. Whoever runs the server as a primary does so
 /// under <see cref="Token"/>.
 /// </summary>
-public sealed partial class LeaderLease : IAsyncDisposable
+public sealed partial class LeaderLease(
+    string node, LeaderTiming timing, IClusterStore store, ILeaderGuard guard, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     // Beats that may be on their way at once: one that the store has not answered must not hold up the next.
     private const int MostBeats = 4;
 
-    private readonly string _node;
-    private readonly IClusterStore _store;
-    private readonly ILeaderGuard _guard;
-    private readonly LeaderTiming _timing;
-    private readonly TimeProvider _time;
-    private readonly ILogger _logger;
+    private readonly string _node = node;
     private Hold? _hold;
-
-    /// <summary>Makes the seat of a node; nothing is held before <see cref="TakeAsync"/>.</summary>
-    public LeaderLease(string node, LeaderTiming timing, IClusterStore store, ILeaderGuard guard, TimeProvider time, ILogger logger)
-    {
-        _node = node;
-        _timing = timing;
-        _store = store;
-        _guard = guard;
-        _time = time;
-        _logger = logger;
-    }
 
     /// <summary>True while this node leads and can rely on it.</summary>
     /// <remarks>By the clock, whether or not the keeper has run yet: a process that was frozen must not act on what it held before.</remarks>
@@ -46,7 +31,7 @@ public sealed partial class LeaderLease : IAsyncDisposable
     public StoreCondition? Holding => _hold is { } hold ? new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt) : null;
 
     /// <summary>How long this node has led in this term; zero when it does not lead.</summary>
-    public TimeSpan HeldFor => _hold is { } hold ? _time.GetElapsedTime(hold.Since) : TimeSpan.Zero;
+    public TimeSpan HeldFor => _hold is { } hold ? time.GetElapsedTime(hold.Since) : TimeSpan.Zero;
 
     /// <summary>
     /// False while nobody is to take over by himself: then a leader that cannot renew its lease goes on, and its guard leaves it alone. Takes effect
@@ -85,21 +70,21 @@ public sealed partial class LeaderLease : IAsyncDisposable
             await before.Lease.AbandonAsync().ConfigureAwait(false);
         }
 
-        await _guard.EnsureAsync(cancellationToken).ConfigureAwait(false);
-        var lease = await _store.GrantLeaseAsync(_timing.TimeToLive, cancellationToken).ConfigureAwait(false);
-        var hold = new Hold(lease, new LeaderRecord(_node, timeline, Guid.CreateVersion7(_time.GetUtcNow()).ToString("n")), lsn, !Enforced);
+        await guard.EnsureAsync(cancellationToken).ConfigureAwait(false);
+        var lease = await store.GrantLeaseAsync(timing.TimeToLive, cancellationToken).ConfigureAwait(false);
+        var hold = new Hold(lease, new LeaderRecord(_node, timeline, Guid.CreateVersion7(time.GetUtcNow()).ToString("n")), lsn, !Enforced);
 
         // Before the key: from the moment it stands there the server may be told to accept writes. A deadline that is set already belongs to a term before,
         // under which the server may be running: until the new key is written, nothing else ends it in time.
-        var wasArmed = _guard.IsArmed;
+        var wasArmed = guard.IsArmed;
         if (hold.IsGuarded && !wasArmed)
         {
-            _guard.Arm(_timing.KillAfter - _time.GetElapsedTime(lease.RenewedAt));
+            guard.Arm(timing.KillAfter - time.GetElapsedTime(lease.RenewedAt));
         }
 
         try
         {
-            var commit = await _store.CommitAsync(
+            var commit = await store.CommitAsync(
                 [current is null ? new StoreCondition.Absent(StoreKeys.Leader) : new StoreCondition.ModRevisionIs(StoreKeys.Leader, current.ModRevision), .. conditions],
                 [
                     new StoreOperation.Put(StoreKeys.Leader, hold.Record.ToJson(), lease),
@@ -112,15 +97,15 @@ public sealed partial class LeaderLease : IAsyncDisposable
             {
                 if (hold.IsGuarded)
                 {
-                    _guard.Arm(_timing.KillAfter - _time.GetElapsedTime(lease.RenewedAt));
+                    guard.Arm(timing.KillAfter - time.GetElapsedTime(lease.RenewedAt));
                 }
                 else
                 {
-                    _guard.Disarm();
+                    guard.Disarm();
                 }
 
                 hold.WrittenAt = commit.Revision;
-                hold.Since = _time.GetTimestamp();
+                hold.Since = time.GetTimestamp();
                 hold.Keeper = Task.Run(() => KeepAsync(hold), CancellationToken.None);
                 _hold = hold;
                 LogTaken(_node, timeline, commit.Revision);
@@ -138,7 +123,7 @@ public sealed partial class LeaderLease : IAsyncDisposable
         await lease.DisposeAsync().ConfigureAwait(false);
         if (!wasArmed)
         {
-            _guard.Disarm();
+            guard.Disarm();
         }
 
         return false;
@@ -158,7 +143,7 @@ public sealed partial class LeaderLease : IAsyncDisposable
         // Before the target can take over, which ends the beats of this term.
         hold.Yields |= operationId is not null;
         var record = hold.Record with { YieldsTo = operationId };
-        var commit = await _store.CommitAsync(
+        var commit = await store.CommitAsync(
             [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
             [new StoreOperation.Put(StoreKeys.Leader, record.ToJson(), hold.Lease)],
             cancellationToken).ConfigureAwait(false);
@@ -184,11 +169,11 @@ public sealed partial class LeaderLease : IAsyncDisposable
 
         if (Enforced && !hold.IsGuarded)
         {
-            _guard.Arm(_timing.KillAfter - _time.GetElapsedTime(hold.Lease.RenewedAt));
+            guard.Arm(timing.KillAfter - time.GetElapsedTime(hold.Lease.RenewedAt));
         }
 
         hold.Said = hold.Said with { Timeline = timeline, Lsn = lsn, Unguarded = !Enforced };
-        var commit = await _store.CommitAsync(
+        var commit = await store.CommitAsync(
             [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
             [new StoreOperation.Put(StoreKeys.LastLeader, hold.Said.ToJson()), .. operations],
             cancellationToken).ConfigureAwait(false);
@@ -200,7 +185,7 @@ public sealed partial class LeaderLease : IAsyncDisposable
             hold.IsGuarded = commit.Succeeded ? !hold.Said.Unguarded : wasGuarded || Enforced;
             if (wasGuarded && !hold.IsGuarded)
             {
-                _guard.Disarm();
+                guard.Disarm();
             }
         }
 
@@ -221,7 +206,7 @@ public sealed partial class LeaderLease : IAsyncDisposable
             try
             {
                 // In one step: who sees the key gone finds the reason.
-                await _store.CommitAsync(
+                await store.CommitAsync(
                     [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
                     [new StoreOperation.Delete(StoreKeys.Leader), new StoreOperation.Put(StoreKeys.LastLeader, (hold.Said with { Left = why }).ToJson())],
                     cancellationToken).ConfigureAwait(false);
@@ -233,7 +218,7 @@ public sealed partial class LeaderLease : IAsyncDisposable
             }
         }
 
-        _guard.Disarm();
+        guard.Disarm();
     }
 
     /// <summary>
@@ -248,20 +233,20 @@ public sealed partial class LeaderLease : IAsyncDisposable
     }
 
     /// <summary>True when this node does not lead, or the store still writes its beats: without the store the next agent could not take the leadership up.</summary>
-    public bool CanBeRelieved => _hold is not { IsReplaced: false } hold || _time.GetElapsedTime(hold.BeatAt) < _timing.TimeToLive / 2;
+    public bool CanBeRelieved => _hold is not { IsReplaced: false } hold || time.GetElapsedTime(hold.BeatAt) < timing.TimeToLive / 2;
 
     /// <summary>Renews until another term beats; at most for the length of a lease with a store that answers, after which whoever was to come has not.</summary>
     public async Task UntilRelievedAsync()
     {
-        var began = _time.GetTimestamp();
-        while (_hold is { IsReplaced: false, Token.IsCancellationRequested: false } && _time.GetElapsedTime(began) < _timing.TimeToLive)
+        var began = time.GetTimestamp();
+        while (_hold is { IsReplaced: false, Token.IsCancellationRequested: false } && time.GetElapsedTime(began) < timing.TimeToLive)
         {
             if (!CanBeRelieved)
             {
-                began = _time.GetTimestamp();
+                began = time.GetTimestamp();
             }
 
-            await Task.Delay(_timing.BeatInterval / 10, _time).ConfigureAwait(false);
+            await Task.Delay(timing.BeatInterval / 10, time).ConfigureAwait(false);
         }
     }
 
@@ -275,11 +260,11 @@ public sealed partial class LeaderLease : IAsyncDisposable
         }
     }
 
-    private bool IsInTime(Hold hold) => _time.GetElapsedTime(hold.ProvenAt) < LimitOf(hold);
+    private bool IsInTime(Hold hold) => time.GetElapsedTime(hold.ProvenAt) < LimitOf(hold);
 
-    private string BeatOf(Hold hold) => new LeaderHeartbeat(hold.Record.Term, _timing.TimeToLive.TotalSeconds).ToJson();
+    private string BeatOf(Hold hold) => new LeaderHeartbeat(hold.Record.Term, timing.TimeToLive.TotalSeconds).ToJson();
 
-    private TimeSpan LimitOf(Hold hold) => hold.IsGuarded ? _timing.StopAfter : _timing.TimeToLive;
+    private TimeSpan LimitOf(Hold hold) => hold.IsGuarded ? timing.StopAfter : timing.TimeToLive;
 
     /// <summary>Keeps the guard's deadline in step with the lease, and gives up in time when there is no renewal.</summary>
     private async Task KeepAsync(Hold hold)
@@ -294,7 +279,7 @@ public sealed partial class LeaderLease : IAsyncDisposable
             while (true)
             {
                 var provenAt = hold.ProvenAt;
-                var age = _time.GetElapsedTime(provenAt);
+                var age = time.GetElapsedTime(provenAt);
                 var left = LimitOf(hold) - age;
                 var isLost = hold.Lease.Lost.IsCancellationRequested;
                 if (!hold.IsGuarded && ensuring.IsFaulted)
@@ -324,15 +309,15 @@ public sealed partial class LeaderLease : IAsyncDisposable
                     return;
                 }
 
-                if (AskOthers is not null && hold.IsGuarded && asking.IsCompleted && age > _timing.TimeToLive / 2)
+                if (AskOthers is not null && hold.IsGuarded && asking.IsCompleted && age > timing.TimeToLive / 2)
                 {
                     asking = AskAsync(hold, left);
                 }
 
                 beats.RemoveAll(b => b.IsCompleted);
-                if (!hold.IsReplaced && beats.Count < MostBeats && _time.GetElapsedTime(beatenAt) >= _timing.BeatInterval)
+                if (!hold.IsReplaced && beats.Count < MostBeats && time.GetElapsedTime(beatenAt) >= timing.BeatInterval)
                 {
-                    beatenAt = _time.GetTimestamp();
+                    beatenAt = time.GetTimestamp();
                     beats.Add(BeatAsync(hold, beatenAt));
                 }
 
@@ -342,19 +327,19 @@ public sealed partial class LeaderLease : IAsyncDisposable
                     if (isRenewed && hold.IsGuarded)
                     {
                         armedFor = provenAt;
-                        _guard.Arm(_timing.KillAfter - age);
+                        guard.Arm(timing.KillAfter - age);
                     }
                 }
 
                 if (isRenewed && hold.IsGuarded && ensuring.IsCompleted)
                 {
                     // Not waited for: a guard may take longer to start than this lease lasts without a beat.
-                    ensuring = _guard.EnsureAsync(hold.Token);
+                    ensuring = guard.EnsureAsync(hold.Token);
                 }
 
-                var next = _timing.TimeToLive / 24;
+                var next = timing.TimeToLive / 24;
                 using var either = CancellationTokenSource.CreateLinkedTokenSource(hold.Token, isLost ? hold.Token : hold.Lease.Lost);
-                await Task.Delay(next < left ? next : left, _time, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(next < left ? next : left, time, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 hold.Token.ThrowIfCancellationRequested();
             }
         }
@@ -373,7 +358,7 @@ public sealed partial class LeaderLease : IAsyncDisposable
     {
         try
         {
-            var commit = await _store.CommitAsync(
+            var commit = await store.CommitAsync(
                 [new StoreCondition.ValueIs(StoreKeys.LeaderHeartbeat, BeatOf(hold))], [new StoreOperation.Put(StoreKeys.LeaderHeartbeat, BeatOf(hold))], hold.Token).ConfigureAwait(false);
             hold.IsStoreFull = false;
             if (commit.Succeeded)
@@ -394,15 +379,15 @@ public sealed partial class LeaderLease : IAsyncDisposable
 
     private async Task AskAsync(Hold hold, TimeSpan budget)
     {
-        var askedAt = _time.GetTimestamp();
-        using var end = new CancellationTokenSource(budget, _time);
+        var askedAt = time.GetTimestamp();
+        using var end = new CancellationTokenSource(budget, time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(hold.Token, end.Token);
         try
         {
             if (await AskOthers!(hold.Record, hold.IsStoreFull, either.Token).ConfigureAwait(false))
             {
                 hold.VouchedAt = askedAt;
-                LogVouched(_node, _time.GetElapsedTime(hold.Lease.RenewedAt).TotalSeconds);
+                LogVouched(_node, time.GetElapsedTime(hold.Lease.RenewedAt).TotalSeconds);
             }
         }
         catch (OperationCanceledException)

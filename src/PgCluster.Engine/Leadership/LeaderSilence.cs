@@ -6,18 +6,11 @@ namespace PgCluster.Engine.Leadership;
 /// How long the leader has been silent, by this node's own clock: the time since it first saw the latest <see cref="LeaderHeartbeat"/>. The leader counts from when it sent that beat, which was
 /// earlier, and has stopped before its lease is over; so has a leader that is not heard of any more. What is here is proof only together with a transaction that fails if there has been another beat.
 /// </summary>
-public sealed class LeaderSilence
+public sealed class LeaderSilence(TimeProvider time)
 {
-    private readonly TimeProvider _time;
     private readonly Lock _sync = new();
     private long _revision;
     private long _seenAt;
-
-    /// <summary>Makes one that has seen nothing yet.</summary>
-    public LeaderSilence(TimeProvider time)
-    {
-        _time = time;
-    }
 
     /// <summary>Tells of a beat. Of two that come in the wrong order the later one counts.</summary>
     /// <param name="revision">Mod-revision of the key; 0 when it is absent.</param>
@@ -27,7 +20,7 @@ public sealed class LeaderSilence
         {
             if (revision > _revision)
             {
-                (_revision, _seenAt) = (revision, _time.GetTimestamp());
+                (_revision, _seenAt) = (revision, time.GetTimestamp());
             }
         }
     }
@@ -56,7 +49,7 @@ public sealed class LeaderSilence
         lock (_sync)
         {
             // A later beat than the one that was read has been heard of: the leader lives.
-            var since = beat.ModRevision == _revision ? _time.GetElapsedTime(_seenAt) : TimeSpan.Zero;
+            var since = beat.ModRevision == _revision ? time.GetElapsedTime(_seenAt) : TimeSpan.Zero;
             var left = length(new LeaderTiming(TimeSpan.FromSeconds(said.TtlSeconds))) - since;
             return left > TimeSpan.Zero ? left : TimeSpan.Zero;
         }

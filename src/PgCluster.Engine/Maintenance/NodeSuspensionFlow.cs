@@ -8,25 +8,10 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Maintenance;
 
 /// <summary>Takes nodes out of service and puts them back: carries out what <see cref="NodeSuspensionPlanner"/> decided.</summary>
-public sealed class NodeSuspensionFlow
+public sealed class NodeSuspensionFlow(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
-    private readonly IClusterStore _store;
-    private readonly IClusterPeers _peers;
-    private readonly ClusterObserver _observer;
-    private readonly FailoverFlow _failover;
-    private readonly ClusterConfig _config;
-    private readonly TimeProvider _time;
-
-    /// <summary>Makes a flow for the cluster of <paramref name="config"/>.</summary>
-    public NodeSuspensionFlow(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
-    {
-        _store = store;
-        _peers = peers;
-        _observer = new ClusterObserver(store, peers, config, time);
-        _failover = new FailoverFlow(store, peers, config, time);
-        _config = config;
-        _time = time;
-    }
+    private readonly ClusterObserver _observer = new(store, peers, config, time);
+    private readonly FailoverFlow _failover = new(store, peers, config, time);
 
     /// <summary>Looks at the cluster and says what taking the node out of service would do, and whether it may. Changes nothing.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
@@ -35,7 +20,7 @@ public sealed class NodeSuspensionFlow
         ArgumentNullException.ThrowIfNull(request);
         NodeSuspensions.Verify(request);
         var view = await _observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
-        return NodeSuspensionPlanner.Assess(view, request, _config, Guid.CreateVersion7(_time.GetUtcNow()).ToString("n"));
+        return NodeSuspensionPlanner.Assess(view, request, config, Guid.CreateVersion7(time.GetUtcNow()).ToString("n"));
     }
 
     /// <summary>
@@ -51,13 +36,13 @@ public sealed class NodeSuspensionFlow
     {
         ArgumentNullException.ThrowIfNull(plan);
         ArgumentNullException.ThrowIfNull(request);
-        var run = new NodeSuspensionRun(_store, _peers, _failover, _config, _time, plan, request);
+        var run = new NodeSuspensionRun(store, peers, _failover, config, time, plan, request);
         OperationResult result;
-        using var limit = new CancellationTokenSource(request.Limit ?? Timeout.InfiniteTimeSpan, _time);
+        using var limit = new CancellationTokenSource(request.Limit ?? Timeout.InfiniteTimeSpan, time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, limit.Token);
         await using (run.ConfigureAwait(false))
         {
-            result = await new OperationRunner(_time, _config.Failover.UndoTimeout, observer).RunAsync(run.Steps(), linked.Token).ConfigureAwait(false);
+            result = await new OperationRunner(time, config.Failover.UndoTimeout, observer).RunAsync(run.Steps(), linked.Token).ConfigureAwait(false);
         }
 
         var why = string.Create(CultureInfo.InvariantCulture, $"{(request.Length is { } length ? $"for {length:c}: " : "")}{request.Why}");
@@ -71,7 +56,7 @@ public sealed class NodeSuspensionFlow
             };
         }
 
-        await OperationHistory.TryAddAsync(_store, report, _config.Failover.UndoTimeout, _time).ConfigureAwait(false);
+        await OperationHistory.TryAddAsync(store, report, config.Failover.UndoTimeout, time).ConfigureAwait(false);
         return (report, report.Outcome == OperationOutcome.Succeeded ? run.Suspension : null);
     }
 
@@ -79,25 +64,25 @@ public sealed class NodeSuspensionFlow
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, or why the store does not do it.</exception>
     public async Task<NodeSuspension?> ResumeAsync(string node, string actor, CancellationToken cancellationToken)
     {
-        var suspension = (await NodeSuspensions.ReadAsync(_store, cancellationToken).ConfigureAwait(false)).GetValueOrDefault(node);
-        if (suspension is null && _config.Nodes.All(n => n.Name != node))
+        var suspension = (await NodeSuspensions.ReadAsync(store, cancellationToken).ConfigureAwait(false)).GetValueOrDefault(node);
+        if (suspension is null && config.Nodes.All(n => n.Name != node))
         {
-            throw new PgClusterException(Reason.NodeNotFound, $"no node is named {node}; there are {string.Join(", ", _config.Nodes.Select(n => n.Name))}") { Target = node };
+            throw new PgClusterException(Reason.NodeNotFound, $"no node is named {node}; there are {string.Join(", ", config.Nodes.Select(n => n.Name))}") { Target = node };
         }
 
-        if (suspension is null || !await NodeSuspensions.DeleteAsync(_store, node, cancellationToken).ConfigureAwait(false))
+        if (suspension is null || !await NodeSuspensions.DeleteAsync(store, node, cancellationToken).ConfigureAwait(false))
         {
             return null;
         }
 
-        var now = _time.GetUtcNow();
+        var now = time.GetUtcNow();
         await OperationHistory.TryAddAsync(
-            _store,
+            store,
             new OperationReport
             {
                 Id = Guid.CreateVersion7(now).ToString("n"),
                 Kind = "resume-node",
-                Cluster = _config.Name,
+                Cluster = config.Name,
                 Node = node,
                 Outcome = OperationOutcome.Succeeded,
                 Why = $"ended what {suspension.Owner} had asked for: {suspension.Why}",
@@ -105,7 +90,7 @@ public sealed class NodeSuspensionFlow
                 StartedAt = now,
                 Steps = [],
             },
-            _config.Failover.UndoTimeout, _time).ConfigureAwait(false);
+            config.Failover.UndoTimeout, time).ConfigureAwait(false);
         return suspension;
     }
 }

@@ -5,42 +5,32 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>The nodes a process began its work with, and whether they still are the cluster's. When they are not, it ends its work and begins anew.</summary>
-public sealed class ClusterMembership
+/// <param name="file">What the file says.</param>
+/// <param name="members">What stands in the store.</param>
+public sealed class ClusterMembership(ClusterConfig file, Members members)
 {
     /// <summary>How long a process that ends its work lets the calls that are under way come to their end.</summary>
     public static readonly TimeSpan LongestDrain = TimeSpan.FromSeconds(15);
 
-    private readonly ClusterConfig _file;
     private readonly TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Begins with what was read.</summary>
-    /// <param name="file">What the file says.</param>
-    /// <param name="members">What stands in the store.</param>
-    public ClusterMembership(ClusterConfig file, Members members)
-    {
-        ArgumentNullException.ThrowIfNull(members);
-        _file = file;
-        Config = MemberOverlay.Apply(file, members);
-        Revision = members.Revision;
-    }
-
     /// <summary>The configuration in effect.</summary>
-    public ClusterConfig Config { get; }
+    public ClusterConfig Config { get; } = MemberOverlay.Apply(file, members);
 
     /// <summary>Revision of the latest change of the members that is known to be in <see cref="Config"/>.</summary>
-    public long Revision { get; private set; }
+    public long Revision { get; private set; } = members.Revision;
 
     /// <summary>Completes when <see cref="Config"/> is not the cluster's any more.</summary>
     public Task Changed => _changed.Task;
 
     /// <summary>The records that are not in effect, each with why.</summary>
-    public IReadOnlyDictionary<string, string> Refused(Members now) => MemberRule.Refused(_file, now);
+    public IReadOnlyDictionary<string, string> Refused(Members now) => MemberRule.Refused(file, now);
 
     /// <summary>Compares with what stands in the store now; false, and <see cref="Changed"/> completes, when the work has to begin anew.</summary>
     public bool IsCurrent(Members now)
     {
         ArgumentNullException.ThrowIfNull(now);
-        if (now.Revision == Revision || MemberOverlay.Apply(_file, now).Equals(Config))
+        if (now.Revision == Revision || MemberOverlay.Apply(file, now).Equals(Config))
         {
             Revision = now.Revision;
             return true;

@@ -6,25 +6,13 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>Plans and runs changes of a cluster's nodes: carries out what <see cref="MembershipPlanner"/> decided.</summary>
-public sealed class MembershipFlow
+/// <param name="file">The caller's configuration file.</param>
+/// <param name="store">The store.</param>
+/// <param name="observer">Looks at the nodes there are now.</param>
+/// <param name="time">The clock.</param>
+public sealed class MembershipFlow(ClusterConfig file, IClusterStore store, ClusterObserver observer, TimeProvider time)
 {
-    private readonly ClusterConfig _file;
-    private readonly IClusterStore _store;
-    private readonly ClusterObserver _observer;
-    private readonly TimeProvider _time;
-
-    /// <summary>Makes a flow.</summary>
-    /// <param name="file">The caller's configuration file.</param>
-    /// <param name="store">The store.</param>
-    /// <param name="observer">Looks at the nodes there are now.</param>
-    /// <param name="time">The clock.</param>
-    public MembershipFlow(ClusterConfig file, IClusterStore store, ClusterObserver observer, TimeProvider time)
-    {
-        _file = file;
-        _store = store;
-        _observer = observer;
-        _time = time;
-    }
+    private readonly ClusterObserver _observer = observer;
 
     /// <summary>What adding a node would do and whether it may. Changes nothing.</summary>
     public async Task<OperationPlan> PlanAddAsync(AddNodeRequest request, CancellationToken cancellationToken) =>
@@ -58,15 +46,15 @@ public sealed class MembershipFlow
     private async Task<OperationReport> RunAsync(
         OperationPlan plan, string name, MemberRecord record, string why, string actor, IOperationObserver? observer, CancellationToken cancellationToken)
     {
-        var run = new MembershipRun(_store, _file, _time, plan, name, record, actor);
+        var run = new MembershipRun(store, file, time, plan, name, record, actor);
         OperationResult result;
         await using (run.ConfigureAwait(false))
         {
-            result = await new OperationRunner(_time, _file.Failover.UndoTimeout, observer).RunAsync(run.Steps(), cancellationToken).ConfigureAwait(false);
+            result = await new OperationRunner(time, file.Failover.UndoTimeout, observer).RunAsync(run.Steps(), cancellationToken).ConfigureAwait(false);
         }
 
         var report = result.ToReport(plan, why.Length > 0 ? $"{name}: {why}" : name, actor);
-        await OperationHistory.TryAddAsync(_store, report, _file.Failover.UndoTimeout, _time).ConfigureAwait(false);
+        await OperationHistory.TryAddAsync(store, report, file.Failover.UndoTimeout, time).ConfigureAwait(false);
         return report;
     }
 
@@ -75,16 +63,16 @@ public sealed class MembershipFlow
         var view = await _observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
         if (!view.Store.HasQuorum)
         {
-            return new MembershipFacts(_file, Members.Unread, view, Initialized: false);
+            return new MembershipFacts(file, Members.Unread, view, Initialized: false);
         }
 
-        var members = Members.ReadAsync(_store, cancellationToken);
-        var cluster = _store.GetAsync(StoreKeys.Cluster, cancellationToken);
-        var last = _store.GetAsync(StoreKeys.LastLeader, cancellationToken);
+        var members = Members.ReadAsync(store, cancellationToken);
+        var cluster = store.GetAsync(StoreKeys.Cluster, cancellationToken);
+        var last = store.GetAsync(StoreKeys.LastLeader, cancellationToken);
         return new MembershipFacts(
-            _file, await members.ConfigureAwait(false), view,
+            file, await members.ConfigureAwait(false), view,
             Initialized: await cluster.ConfigureAwait(false) is not null || await last.ConfigureAwait(false) is not null);
     }
 
-    private string NewId() => Guid.CreateVersion7(_time.GetUtcNow()).ToString("n");
+    private string NewId() => Guid.CreateVersion7(time.GetUtcNow()).ToString("n");
 }

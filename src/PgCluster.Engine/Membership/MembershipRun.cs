@@ -9,35 +9,19 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>One run of a plan: gives each of its steps what carries it out, and keeps what one step leaves for the next.</summary>
-internal sealed class MembershipRun : IAsyncDisposable
+internal sealed class MembershipRun(
+    IClusterStore store, ClusterConfig config, TimeProvider time, OperationPlan plan, string name, MemberRecord record, string actor) : IAsyncDisposable
 {
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(100);
 
-    private readonly IClusterStore _store;
-    private readonly ClusterConfig _config;
-    private readonly TimeProvider _time;
-    private readonly OperationPlan _plan;
-    private readonly string _name;
-    private readonly MemberRecord _record;
-    private readonly LockHolder _holder;
-    private readonly string _key;
+    private readonly MemberRecord _record = record;
+    private readonly LockHolder _holder = new(actor, $"{plan.Kind} {name}");
+    private readonly string _key = StoreKeys.Members + name;
     private IStoreLock? _lock;
     private StoreEntry? _before;
     private long _written;
 
-    public MembershipRun(IClusterStore store, ClusterConfig config, TimeProvider time, OperationPlan plan, string name, MemberRecord record, string actor)
-    {
-        _store = store;
-        _config = config;
-        _time = time;
-        _plan = plan;
-        _name = name;
-        _record = record;
-        _holder = new LockHolder(actor, $"{plan.Kind} {name}");
-        _key = StoreKeys.Members + name;
-    }
-
-    public IReadOnlyList<OperationStep> Steps() => [.. _plan.Steps.Select(step => step.Name switch
+    public IReadOnlyList<OperationStep> Steps() => [.. plan.Steps.Select(step => step.Name switch
     {
         MembershipSteps.Lock => new OperationStep(step, LockAsync) { FinallyAsync = UnlockAsync },
         MembershipSteps.Member => new OperationStep(step, JoinAsync) { UndoAsync = TakeBackAsync },
@@ -61,8 +45,8 @@ internal sealed class MembershipRun : IAsyncDisposable
 
     private async Task<string> LockAsync(CancellationToken cancellationToken)
     {
-        _lock = await _store.AcquireLockAsync(
-            new StoreKeys(_config.Etcd.PrimaryKey).Lock, _holder, _config.Failover.LockTtl, _config.Failover.LockTimeout, cancellationToken).ConfigureAwait(false);
+        _lock = await store.AcquireLockAsync(
+            new StoreKeys(config.Etcd.PrimaryKey).Lock, _holder, config.Failover.LockTtl, config.Failover.LockTimeout, cancellationToken).ConfigureAwait(false);
         await RefuseStaleAsync(cancellationToken).ConfigureAwait(false);
         return $"holds {_lock.Key}";
     }
@@ -125,22 +109,22 @@ internal sealed class MembershipRun : IAsyncDisposable
             step,
             reports =>
             {
-                if (reports.FirstOrDefault(r => r.Name == _name) is not { } own)
+                if (reports.FirstOrDefault(r => r.Name == name) is not { } own)
                 {
-                    return $"its agent has not reported: start pgcluster supervise --node {_name} there";
+                    return $"its agent has not reported: start pgcluster supervise --node {name} there";
                 }
 
                 if (own.Postgres is { State: NodeState.Foreign } or { Data: DataDirectoryState.Other })
                 {
-                    throw new PgClusterException(Reason.ForeignServer, own.Postgres.Evidence) { Target = _name };
+                    throw new PgClusterException(Reason.ForeignServer, own.Postgres.Evidence) { Target = name };
                 }
 
                 var streams = own.Postgres is { State: NodeState.Running, Role: NodeRole.Standby }
-                    && reports.Any(r => r.Postgres is { State: NodeState.Running, Role: NodeRole.Primary } primary && primary.Standbys.Any(s => s.Name == _name && s.State == "streaming"));
+                    && reports.Any(r => r.Postgres is { State: NodeState.Running, Role: NodeRole.Primary } primary && primary.Standbys.Any(s => s.Name == name && s.State == "streaming"));
                 return streams ? null : own.Postgres.Evidence;
             },
             cancellationToken).ConfigureAwait(false);
-        return $"{_name} streams";
+        return $"{name} streams";
     }
 
     private async Task<string> LeavePolicyAsync(CancellationToken cancellationToken)
@@ -153,22 +137,22 @@ internal sealed class MembershipRun : IAsyncDisposable
 
     private async Task<string> UnwaitedAsync(CancellationToken cancellationToken)
     {
-        while (SynchronousPolicyRecord.FromJson((await _store.GetAsync(StoreKeys.Synchronous, cancellationToken).ConfigureAwait(false))?.Value) is { } policy
-            && policy.InForce.Any(p => p.Standbys.Contains(_name, StringComparer.OrdinalIgnoreCase)))
+        while (SynchronousPolicyRecord.FromJson((await store.GetAsync(StoreKeys.Synchronous, cancellationToken).ConfigureAwait(false))?.Value) is { } policy
+            && policy.InForce.Any(p => p.Standbys.Contains(name, StringComparer.OrdinalIgnoreCase)))
         {
-            await Task.Delay(Poll, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Poll, time, cancellationToken).ConfigureAwait(false);
         }
 
-        return $"no commit waits for {_name}";
+        return $"no commit waits for {name}";
     }
 
     private async Task<string> LeaveAsync(CancellationToken cancellationToken)
     {
         var before = _before;
         var now = await ReadAsync(cancellationToken).ConfigureAwait(false);
-        if ((await _store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false)) is { } leader && Leadership.LeaderRecord.FromJson(leader.Value)?.Node == _name)
+        if ((await store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false)) is { } leader && Leadership.LeaderRecord.FromJson(leader.Value)?.Node == name)
         {
-            throw new PgClusterException(Reason.PlanStale, $"{_name} has taken the lead meanwhile") { Target = _name };
+            throw new PgClusterException(Reason.PlanStale, $"{name} has taken the lead meanwhile") { Target = name };
         }
 
         await WriteAsync(now with { NoFailover = MemberRecord.FromJson(before?.Value)?.NoFailover, Removed = true, StopServer = _record.StopServer, By = _holder.Name }, cancellationToken).ConfigureAwait(false);
@@ -180,10 +164,10 @@ internal sealed class MembershipRun : IAsyncDisposable
         await UntilAsync(
             step,
             reports => reports.FirstOrDefault(r => r.Postgres is { State: NodeState.Running, Role: NodeRole.Primary }) is not { } primary ? "no primary reports"
-                : primary.Postgres.Standbys.Any(s => s.Name == _name) ? $"{_name} streams still"
+                : primary.Postgres.Standbys.Any(s => s.Name == name) ? $"{name} streams still"
                 : null,
             cancellationToken).ConfigureAwait(false);
-        return $"{_name} streams no more";
+        return $"{name} streams no more";
     }
 
     /// <summary>Puts back what stood there before this run, unless somebody else has written since.</summary>
@@ -203,65 +187,65 @@ internal sealed class MembershipRun : IAsyncDisposable
             catch (PgClusterException e) when (IsSilence(e))
             {
                 // Whether it was written is not known: looked at again, as long as there is time for undoing.
-                await Task.Delay(Poll, _time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(Poll, time, cancellationToken).ConfigureAwait(false);
             }
         }
     }
 
     private async Task<string> TryTakeBackAsync(CancellationToken cancellationToken)
     {
-        if ((await _store.GetAsync(_key, cancellationToken).ConfigureAwait(false))?.Value == _before?.Value)
+        if ((await store.GetAsync(_key, cancellationToken).ConfigureAwait(false))?.Value == _before?.Value)
         {
             return "as it was";
         }
 
-        var commit = await _store.CommitAsync(
+        var commit = await store.CommitAsync(
             [new StoreCondition.ModRevisionIs(_key, _written)],
             [_before is { } before ? new StoreOperation.Put(_key, before.Value) : new StoreOperation.Delete(_key)],
             cancellationToken).ConfigureAwait(false);
-        return commit.Succeeded ? "as it was" : throw new PgClusterException(Reason.PlanStale, $"{_key} was written by somebody else meanwhile: it stays so") { Target = _name };
+        return commit.Succeeded ? "as it was" : throw new PgClusterException(Reason.PlanStale, $"{_key} was written by somebody else meanwhile: it stays so") { Target = name };
     }
 
     private async Task<MemberRecord> ReadAsync(CancellationToken cancellationToken) =>
-        MemberRecord.FromJson((await _store.GetAsync(_key, cancellationToken).ConfigureAwait(false))?.Value) ?? new MemberRecord();
+        MemberRecord.FromJson((await store.GetAsync(_key, cancellationToken).ConfigureAwait(false))?.Value) ?? new MemberRecord();
 
     private async Task WriteAsync(MemberRecord record, CancellationToken cancellationToken)
     {
         var held = _lock ?? throw new InvalidOperationException("the lock comes first");
-        var entry = await _store.GetAsync(_key, cancellationToken).ConfigureAwait(false);
+        var entry = await store.GetAsync(_key, cancellationToken).ConfigureAwait(false);
         _before = _written == 0 ? entry : _before;
-        var commit = await _store.CommitAsync(
+        var commit = await store.CommitAsync(
             [
                 entry is null ? new StoreCondition.Absent(_key) : new StoreCondition.ModRevisionIs(_key, entry.ModRevision),
                 new StoreCondition.CreateRevisionIs(held.Key, held.CreateRevision),
             ],
             record.Removed
-                ? [new StoreOperation.Put(_key, record.ToJson()), new StoreOperation.Delete(StoreKeys.SuspendedNodes + _name)]
+                ? [new StoreOperation.Put(_key, record.ToJson()), new StoreOperation.Delete(StoreKeys.SuspendedNodes + name)]
                 : [new StoreOperation.Put(_key, record.ToJson())],
             cancellationToken).ConfigureAwait(false);
-        _written = commit.Succeeded ? commit.Revision : throw new PgClusterException(Reason.LockLost, "the cluster's lock is not this caller's any more") { Target = _name };
+        _written = commit.Succeeded ? commit.Revision : throw new PgClusterException(Reason.LockLost, "the cluster's lock is not this caller's any more") { Target = name };
     }
 
     private async Task RefuseStaleAsync(CancellationToken cancellationToken)
     {
-        if ((await Members.ReadAsync(_store, cancellationToken).ConfigureAwait(false)).Revision != _plan.Revision)
+        if ((await Members.ReadAsync(store, cancellationToken).ConfigureAwait(false)).Revision != plan.Revision)
         {
-            throw new PgClusterException(Reason.PlanStale, "the cluster's nodes have changed since the plan was made") { Target = _name };
+            throw new PgClusterException(Reason.PlanStale, "the cluster's nodes have changed since the plan was made") { Target = name };
         }
     }
 
     /// <summary>Waits until nothing is missing; shortly before the step's time is over, the error says what was.</summary>
     private async Task UntilAsync(PlanStep step, Func<IReadOnlyList<NodeReport>, string?> missing, CancellationToken cancellationToken)
     {
-        var began = _time.GetTimestamp();
+        var began = time.GetTimestamp();
         while (await WhatIsMissingAsync().ConfigureAwait(false) is { } what)
         {
-            if (_time.GetElapsedTime(began).TotalSeconds > 0.9 * step.BudgetSeconds)
+            if (time.GetElapsedTime(began).TotalSeconds > 0.9 * step.BudgetSeconds)
             {
-                throw new PgClusterException(Reason.StepTimeout, string.Create(CultureInfo.InvariantCulture, $"not within {0.9 * step.BudgetSeconds:0.#} s: {what}")) { Target = _name };
+                throw new PgClusterException(Reason.StepTimeout, string.Create(CultureInfo.InvariantCulture, $"not within {0.9 * step.BudgetSeconds:0.#} s: {what}")) { Target = name };
             }
 
-            await Task.Delay(Poll, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Poll, time, cancellationToken).ConfigureAwait(false);
         }
 
         async Task<string?> WhatIsMissingAsync()
@@ -280,5 +264,5 @@ internal sealed class MembershipRun : IAsyncDisposable
     private static bool IsSilence(PgClusterException e) => e.Reason is Reason.StoreUnavailable or Reason.NoQuorum;
 
     private async Task<IReadOnlyList<NodeReport>> ReportsAsync(CancellationToken cancellationToken) =>
-        [.. (await _store.ListAsync(StoreKeys.Nodes, cancellationToken).ConfigureAwait(false)).Entries.Select(e => NodeReport.FromJson(e.Value)).OfType<NodeReport>()];
+        [.. (await store.ListAsync(StoreKeys.Nodes, cancellationToken).ConfigureAwait(false)).Entries.Select(e => NodeReport.FromJson(e.Value)).OfType<NodeReport>()];
 }

@@ -11,31 +11,21 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Nodes;
 
 /// <summary>How a standby becomes the leader: elected, or by a planned failover.</summary>
-internal sealed class NodePromotion
+internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFailsafe failsafe, SynchronousStandbyLoop synchronous)
 {
     private static readonly TimeSpan BetweenElections = TimeSpan.FromMilliseconds(500);
 
     // Replay goes on after the vote, and a promotion waits for its end.
     private static readonly TimeSpan SealBudget = TimeSpan.Zero;
 
-    private readonly NodeContext _node;
-    private readonly NodeLeader _leader;
-    private readonly NodeFailsafe _failsafe;
-    private readonly SynchronousStandbyLoop _synchronous;
+    private readonly NodeContext _node = node;
+    private readonly NodeLeader _leader = leader;
 
     // The term of the leader that was there, silent, when this node voted: its key may stay for a while.
     private string? _votedAgainst;
 
     // The term of the leader of whose loss the history says that nobody may take over.
     private string? _reportedAbout;
-
-    public NodePromotion(NodeContext node, NodeLeader leader, NodeFailsafe failsafe, SynchronousStandbyLoop synchronous)
-    {
-        _node = node;
-        _leader = leader;
-        _failsafe = failsafe;
-        _synchronous = synchronous;
-    }
 
     /// <summary>Holds one election. When this node wins, it takes over; when another one does, that one takes over and this one follows it.</summary>
     public async Task ElectAsync(CancellationToken cancellationToken)
@@ -152,7 +142,7 @@ internal sealed class NodePromotion
             throw new PgClusterException(Reason.PlanStale, $"{last.Node} led without a guard, may still run, and this standby streams: it is not taken off for a vote") { Target = _node.Self.Name };
         }
 
-        _failsafe.BeginVote();
+        failsafe.BeginVote();
         _votedAgainst = LeaderRecord.FromJson(leader?.Value)?.Term;
         _node.RefuseUnlessOurs(status);
         if (status is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
@@ -277,7 +267,7 @@ internal sealed class NodePromotion
         ElectionBallot ballot, StoreEntry? leader, OperationDecision decided, PostgresStatus before, IReadOnlyList<StoreCondition> conditions, CancellationToken cancellationToken)
     {
         // A commit may be found under the old policy or the new one until the standbys of the new one have been seen to have everything.
-        var own = await _synchronous.PrepareAsync(before, ballot, cancellationToken).ConfigureAwait(false);
+        var own = await synchronous.PrepareAsync(before, ballot, cancellationToken).ConfigureAwait(false);
         var policy = own.Of(_node.Self.Name, decided.Timeline).Before(ballot.Synchronous ?? SynchronousPolicyRecord.Parse(ballot.LastLeader?.Node ?? "", 0, ""));
         return await _node.Seat.TakeAsync(
             leader, decided.Timeline, before.Lsn,

@@ -6,21 +6,14 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Nodes;
 
 /// <summary>Brings a node's server back as a standby of the leader.</summary>
-internal sealed class NodeRejoin
+internal sealed class NodeRejoin(NodeContext node)
 {
     private static readonly TimeSpan BetweenCopies = TimeSpan.FromHours(1);
 
-    private readonly NodeContext _node;
-    private readonly RejoinPause _pause;
+    private readonly RejoinPause _pause = new(node.Time);
 
     // When a standby that served reads was stopped for a new copy in vain; 0 for never.
     private long _copyFailedAt;
-
-    public NodeRejoin(NodeContext node)
-    {
-        _node = node;
-        _pause = new RejoinPause(node.Time);
-    }
 
     /// <summary>Brings the server back as a standby of the leader: it follows, or what only it has is taken back, or it starts from a new copy.</summary>
     public async Task RunAsync(NodeSituation situation, CancellationToken cancellationToken)
@@ -30,24 +23,24 @@ internal sealed class NodeRejoin
             return;
         }
 
-        var began = _node.History.Now;
-        var leader = _node.LeaderOf(situation);
-        var rules = _node.Config.Rejoin;
+        var began = node.History.Now;
+        var leader = node.LeaderOf(situation);
+        var rules = node.Config.Rejoin;
         var plan = RejoinRule.Decide(
-            await _node.Server.InspectAsync(leader, cancellationToken).ConfigureAwait(false),
+            await node.Server.InspectAsync(leader, cancellationToken).ConfigureAwait(false),
             new RejoinOptions { AllowRewind = rules.Rewind, AllowClone = rules.BaseBackup, KeepCopy = rules.KeepCopy });
-        _node.StrandedSince = 0;
+        node.StrandedSince = 0;
         if (plan.Method == RejoinMethod.Impossible)
         {
-            NodeLog.NeedsRepair(_node.Logger, leader.Name, plan.Why);
-            _node.LastFailure = $"it cannot follow {leader.Name}: {plan.Why}";
+            NodeLog.NeedsRepair(node.Logger, leader.Name, plan.Why);
+            node.LastFailure = $"it cannot follow {leader.Name}: {plan.Why}";
             Record(plan, plan.Method, situation.Leader!, began);
             return;
         }
 
         // It serves reads as it is: where it cannot be copied (a full disk) it is not stopped for that again and again.
         var serves = plan.Method == RejoinMethod.Clone && situation.Server.State == NodeState.NotStreaming;
-        if (serves && _copyFailedAt != 0 && _node.Time.GetElapsedTime(_copyFailedAt) < BetweenCopies)
+        if (serves && _copyFailedAt != 0 && node.Time.GetElapsedTime(_copyFailedAt) < BetweenCopies)
         {
             return;
         }
@@ -59,9 +52,9 @@ internal sealed class NodeRejoin
         }
         catch (PgClusterException e) when (e.Reason != Reason.PlanStale)
         {
-            _copyFailedAt = serves ? _node.Time.GetTimestamp() : _copyFailedAt;
-            _node.LastFailure = NodeContext.InOneLine(e.Message);
-            NodeLog.RejoinFailed(_node.Logger, leader.Name, plan.Method, _pause.Fail(situation.Leader!.Term, plan.Method != RejoinMethod.Follow).TotalSeconds);
+            _copyFailedAt = serves ? node.Time.GetTimestamp() : _copyFailedAt;
+            node.LastFailure = NodeContext.InOneLine(e.Message);
+            NodeLog.RejoinFailed(node.Logger, leader.Name, plan.Method, _pause.Fail(situation.Leader!.Term, plan.Method != RejoinMethod.Follow).TotalSeconds);
             throw;
         }
 
@@ -75,10 +68,10 @@ internal sealed class NodeRejoin
     /// <summary>What <see cref="RejoinRule"/> decides by, and what a new copy would bring over where the upstream says so.</summary>
     public async Task<RejoinInspection> InspectAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        var situation = await _node.Server.InspectAsync(upstream, cancellationToken).ConfigureAwait(false);
+        var situation = await node.Server.InspectAsync(upstream, cancellationToken).ConfigureAwait(false);
         try
         {
-            return new RejoinInspection(situation, await _node.Server.GetCopySizeAsync(upstream, cancellationToken).ConfigureAwait(false));
+            return new RejoinInspection(situation, await node.Server.GetCopySizeAsync(upstream, cancellationToken).ConfigureAwait(false));
         }
         catch (PgClusterException)
         {
@@ -90,34 +83,34 @@ internal sealed class NodeRejoin
     /// <summary>Does what was ordered and no more; see <see cref="INodeAgent.RejoinAsync"/>.</summary>
     public async Task<RejoinOutcome> RunAsync(UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
-        if (_node.Seat.IsHeld)
+        if (node.Seat.IsHeld)
         {
-            throw new PgClusterException(Reason.PlanStale, $"{_node.Self.Name} leads by now") { Target = _node.Self.Name };
+            throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name} leads by now") { Target = node.Self.Name };
         }
 
-        var situation = await _node.Server.InspectAsync(upstream, cancellationToken).ConfigureAwait(false);
+        var situation = await node.Server.InspectAsync(upstream, cancellationToken).ConfigureAwait(false);
         var plan = RejoinRule.Decide(situation, order.Options);
         return order.Against(plan) is { } against
-            ? throw new PgClusterException(Reason.PlanStale, $"{_node.Self.Name}: {against}") { Target = _node.Self.Name }
+            ? throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name}: {against}") { Target = node.Self.Name }
             : await BringBackAsync(plan, upstream, order.MayClone, situation.Node.HasData, cancellationToken).ConfigureAwait(false);
     }
 
     private async Task<RejoinOutcome> BringBackAsync(RejoinPlan plan, UpstreamAddress leader, bool mayClone, bool hasData, CancellationToken cancellationToken)
     {
-        NodeLog.Rejoining(_node.Logger, leader.Name, plan.Method, plan.Why);
+        NodeLog.Rejoining(node.Logger, leader.Name, plan.Method, plan.Why);
         if (plan.Method != RejoinMethod.Follow && hasData)
         {
             // Whatever becomes of this: a later look may go on with it.
-            _node.StoppedByAgent = true;
-            await _node.Server.StopAsync(ShutdownMode.Fast, cancellationToken).ConfigureAwait(false);
+            node.StoppedByAgent = true;
+            await node.Server.StopAsync(ShutdownMode.Fast, cancellationToken).ConfigureAwait(false);
         }
 
         var outcome = await ComeBackUnlessReplacedAsync(plan, leader, mayClone, cancellationToken).ConfigureAwait(false);
         _pause.End();
-        _node.LastFailure = null;
-        _node.StrandedSince = 0;
-        _node.StoppedByAgent = false;
-        _node.Wake();
+        node.LastFailure = null;
+        node.StrandedSince = 0;
+        node.StoppedByAgent = false;
+        node.Wake();
         return outcome;
     }
 
@@ -136,7 +129,7 @@ internal sealed class NodeRejoin
         }
         catch (OperationCanceledException) when (successor is not null)
         {
-            throw new PgClusterException(Reason.PlanStale, $"{_node.Self.Name} was being brought back behind {leader.Name}, and {successor} leads by now") { Target = _node.Self.Name };
+            throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name} was being brought back behind {leader.Name}, and {successor} leads by now") { Target = node.Self.Name };
         }
     }
 
@@ -147,8 +140,8 @@ internal sealed class NodeRejoin
         {
             try
             {
-                await Task.Delay(_node.Config.Agent.ProbeInterval, _node.Time, cancellationToken).ConfigureAwait(false);
-                var entry = await _node.Store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(node.Config.Agent.ProbeInterval, node.Time, cancellationToken).ConfigureAwait(false);
+                var entry = await node.Store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false);
                 if (LeaderRecord.FromJson(entry?.Value) is { } leader && leader.Node != source)
                 {
                     return leader.Node;
@@ -171,26 +164,26 @@ internal sealed class NodeRejoin
         {
             try
             {
-                var rewound = await _node.Server.RewindAsync(leader, plan.KeepCopy, cancellationToken).ConfigureAwait(false);
-                await _node.Server.FollowAsync(leader, cancellationToken).ConfigureAwait(false);
+                var rewound = await node.Server.RewindAsync(leader, plan.KeepCopy, cancellationToken).ConfigureAwait(false);
+                await node.Server.FollowAsync(leader, cancellationToken).ConfigureAwait(false);
                 return new RejoinOutcome(RejoinMethod.Rewind, rewound.KeptDirectory);
             }
             catch (PgClusterException e) when (mayClone)
             {
-                NodeLog.RewindFailed(_node.Logger, e.Message);
+                NodeLog.RewindFailed(node.Logger, e.Message);
 
                 // It may have come as far as to start.
-                await _node.Server.StopAsync(ShutdownMode.Fast, cancellationToken).ConfigureAwait(false);
+                await node.Server.StopAsync(ShutdownMode.Fast, cancellationToken).ConfigureAwait(false);
             }
         }
 
         if (plan.Method == RejoinMethod.Follow)
         {
-            await _node.Server.FollowAsync(leader, cancellationToken).ConfigureAwait(false);
+            await node.Server.FollowAsync(leader, cancellationToken).ConfigureAwait(false);
             return new RejoinOutcome(RejoinMethod.Follow, null);
         }
 
-        var cloned = await _node.Server.CloneAsync(leader, plan.KeepCopy, null, cancellationToken).ConfigureAwait(false);
+        var cloned = await node.Server.CloneAsync(leader, plan.KeepCopy, null, cancellationToken).ConfigureAwait(false);
         return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory);
     }
 
@@ -199,21 +192,21 @@ internal sealed class NodeRejoin
         var loss = method is RejoinMethod.Rewind or RejoinMethod.Clone
             ? string.Create(CultureInfo.InvariantCulture, $"; {plan.DiscardedBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes of its WAL were given up")
             : "";
-        var report = _node.History.Describe("rejoin", $"{_node.Self.Name} {plan.Why}{loss}", began);
+        var report = node.History.Describe("rejoin", $"{node.Self.Name} {plan.Why}{loss}", began);
         report = report with
         {
             Outcome = method == RejoinMethod.Impossible ? OperationOutcome.NeedsOperator : OperationOutcome.Succeeded,
             NewPrimary = leader.Node,
-            Steps = [new StepReport(method.ToString().ToLowerInvariant(), StepPhase.Run, _node.Self.Name, 0, report.DurationSeconds, method != RejoinMethod.Impossible, plan.Why)],
+            Steps = [new StepReport(method.ToString().ToLowerInvariant(), StepPhase.Run, node.Self.Name, 0, report.DurationSeconds, method != RejoinMethod.Impossible, plan.Why)],
         };
         if (method == RejoinMethod.Impossible)
         {
             // It is found again at every look, and not always in the same words: they name positions, which move.
-            _node.History.AddOnce(report, leader.Term);
+            node.History.AddOnce(report, leader.Term);
         }
         else
         {
-            _node.History.Add(report);
+            node.History.Add(report);
         }
     }
 }

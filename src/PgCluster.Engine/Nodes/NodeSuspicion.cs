@@ -7,20 +7,11 @@ namespace PgCluster.Engine.Nodes;
 /// whose statement was lost with the host come back then to a pooler that lets them wait, and not to one that refuses them until somebody else leads. Where PostgreSQL does
 /// answer, clients wait from the moment at which its guard has killed it.
 /// </summary>
-internal sealed class NodeSuspicion
+/// <param name="answers">Whether the PostgreSQL of a node answers.</param>
+/// <param name="pause">Begins to pause the poolers for the end of a leader's term; what it returns gives that up.</param>
+internal sealed class NodeSuspicion(Func<string, CancellationToken, Task<bool>> answers, Func<LeaderRecord, Func<Task>> pause)
 {
-    private readonly Func<string, CancellationToken, Task<bool>> _answers;
-    private readonly Func<LeaderRecord, Func<Task>> _pause;
     private Suspect? _suspect;
-
-    /// <summary>Makes one that suspects nobody yet.</summary>
-    /// <param name="answers">Whether the PostgreSQL of a node answers.</param>
-    /// <param name="pause">Begins to pause the poolers for the end of a leader's term; what it returns gives that up.</param>
-    public NodeSuspicion(Func<string, CancellationToken, Task<bool>> answers, Func<LeaderRecord, Func<Task>> pause)
-    {
-        _answers = answers;
-        _pause = pause;
-    }
 
     /// <summary>One look at the leader, which is another node.</summary>
     /// <param name="leader">Who leads, by the store.</param>
@@ -44,8 +35,8 @@ internal sealed class NodeSuspicion
     private async Task<Func<Task>?> PauseAsync(Suspect suspect, CancellationToken cancellationToken)
     {
         // An agent alone that is silent is no reason to keep anybody from a server that works.
-        var goesOn = !suspect.IsGone && await _answers(suspect.Leader.Node, cancellationToken).ConfigureAwait(false);
-        return goesOn || cancellationToken.IsCancellationRequested ? null : _pause(suspect.Leader);
+        var goesOn = !suspect.IsGone && await answers(suspect.Leader.Node, cancellationToken).ConfigureAwait(false);
+        return goesOn || cancellationToken.IsCancellationRequested ? null : pause(suspect.Leader);
     }
 
 #pragma warning disable CA1001 // A token source without a timer holds nothing.

@@ -6,30 +6,17 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>The cluster's lock for an operation that decides nothing about the primary's role: it announces nothing, so that nobody waits for a decision.</summary>
-internal sealed class OperationLock : IAsyncDisposable
+/// <param name="store">The store.</param>
+/// <param name="config">The cluster.</param>
+/// <param name="id">The operation's plan.</param>
+/// <param name="holder">Who takes it and why.</param>
+internal sealed class OperationLock(IClusterStore store, ClusterConfig config, string id, LockHolder holder) : IAsyncDisposable
 {
     /// <summary>Name of the step that takes it.</summary>
     public const string StepName = "lock";
 
-    private readonly IClusterStore _store;
-    private readonly ClusterConfig _config;
-    private readonly string _id;
-    private readonly LockHolder _holder;
     private IStoreLock? _lock;
     private OperationToken? _token;
-
-    /// <summary>Makes it; nothing is taken yet.</summary>
-    /// <param name="store">The store.</param>
-    /// <param name="config">The cluster.</param>
-    /// <param name="id">The operation's plan.</param>
-    /// <param name="holder">Who takes it and why.</param>
-    public OperationLock(IClusterStore store, ClusterConfig config, string id, LockHolder holder)
-    {
-        _store = store;
-        _config = config;
-        _id = id;
-        _holder = holder;
-    }
 
     /// <summary>What proves it to the agents.</summary>
     public OperationToken Token => _token ?? throw new InvalidOperationException("the lock comes first");
@@ -68,9 +55,9 @@ internal sealed class OperationLock : IAsyncDisposable
 
     private async Task<string> AcquireAsync(CancellationToken cancellationToken)
     {
-        _lock = await _store.AcquireLockAsync(
-            new StoreKeys(_config.Etcd.PrimaryKey).Lock, _holder, _config.Failover.LockTtl, _config.Failover.LockTimeout, cancellationToken).ConfigureAwait(false);
-        _token = new OperationToken(_id, _lock.Key, _lock.CreateRevision);
+        _lock = await store.AcquireLockAsync(
+            new StoreKeys(config.Etcd.PrimaryKey).Lock, holder, config.Failover.LockTtl, config.Failover.LockTimeout, cancellationToken).ConfigureAwait(false);
+        _token = new OperationToken(id, _lock.Key, _lock.CreateRevision);
         return _lock.Key;
     }
 

@@ -8,24 +8,15 @@ namespace PgCluster.Engine.Operations;
 /// once a step that is the point of no return has begun, nothing is undone and cancellation is not heard: every remaining step is
 /// tried, those that nobody waits for again and again within their budget while somebody does not answer, and what failed is reported.
 /// </summary>
-public sealed class OperationRunner
+/// <param name="time">The clock.</param>
+/// <param name="undoBudget">How long each undo may take.</param>
+/// <param name="observer">Is told of each step; null for nobody.</param>
+public sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IOperationObserver? observer = null)
 {
     private static readonly TimeSpan BetweenTries = TimeSpan.FromMilliseconds(100);
 
-    private readonly TimeProvider _time;
-    private readonly TimeSpan _undoBudget;
-    private readonly IOperationObserver? _observer;
-
-    /// <summary>Makes a runner.</summary>
-    /// <param name="time">The clock.</param>
-    /// <param name="undoBudget">How long each undo may take.</param>
-    /// <param name="observer">Is told of each step; null for nobody.</param>
-    public OperationRunner(TimeProvider time, TimeSpan undoBudget, IOperationObserver? observer = null)
-    {
-        _time = time;
-        _undoBudget = undoBudget;
-        _observer = observer;
-    }
+    private readonly TimeProvider _time = time;
+    private readonly IOperationObserver? _observer = observer;
 
     /// <summary>Runs <paramref name="steps"/>. Never throws: what went wrong is in the result.</summary>
     /// <param name="steps">The steps in order.</param>
@@ -64,12 +55,12 @@ public sealed class OperationRunner
         {
             if (error is not null && !committed && step.UndoAsync is { } undo)
             {
-                undoFailed |= await run.TryAsync(step.Plan, StepPhase.Undo, undo, _undoBudget, CancellationToken.None).ConfigureAwait(false) is not null;
+                undoFailed |= await run.TryAsync(step.Plan, StepPhase.Undo, undo, undoBudget, CancellationToken.None).ConfigureAwait(false) is not null;
             }
 
             if (step.FinallyAsync is { } last)
             {
-                undoFailed |= await run.TryAsync(step.Plan, StepPhase.Release, last, _undoBudget, CancellationToken.None).ConfigureAwait(false) is not null;
+                undoFailed |= await run.TryAsync(step.Plan, StepPhase.Release, last, undoBudget, CancellationToken.None).ConfigureAwait(false) is not null;
             }
         }
 

@@ -9,32 +9,16 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>One run of a plan where Pacemaker moves the primary: it is asked, and waited for. Whatever becomes of it, the constraint goes.</summary>
-internal sealed class PacemakerFailoverRun : IFailoverRun
+internal sealed class PacemakerFailoverRun(
+    IClusterStore store, IClusterPeers peers, ClusterObserver observer, ClusterConfig config, TimeProvider time, OperationPlan plan, FailoverRequest request) : IFailoverRun
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(200);
 
-    private readonly IClusterPeers _peers;
-    private readonly ClusterObserver _observer;
-    private readonly ClusterConfig _config;
-    private readonly TimeProvider _time;
-    private readonly OperationPlan _plan;
-    private readonly FailoverFrame _frame;
+    private readonly FailoverFrame _frame = new(store, peers, config, time, plan, request);
     private bool _asked;
 
-    public PacemakerFailoverRun(
-        IClusterStore store, IClusterPeers peers, ClusterObserver observer, ClusterConfig config, TimeProvider time, OperationPlan plan, FailoverRequest request)
-    {
-        _peers = peers;
-        _observer = observer;
-        _config = config;
-        _time = time;
-        _plan = plan;
-        Primary = plan.From;
-        _frame = new FailoverFrame(store, peers, config, time, plan, request);
-    }
-
     /// <inheritdoc/>
-    public string? Primary { get; private set; }
+    public string? Primary { get; private set; } = plan.From;
 
     /// <inheritdoc/>
     public Promotion? Promotion { get; private set; }
@@ -45,7 +29,7 @@ internal sealed class PacemakerFailoverRun : IFailoverRun
     private NodeConfig Target => _frame.Target;
 
     /// <inheritdoc/>
-    public IReadOnlyList<OperationStep> Steps() => [.. _plan.Steps.Select(step => _frame.Step(step) ?? step.Name switch
+    public IReadOnlyList<OperationStep> Steps() => [.. plan.Steps.Select(step => _frame.Step(step) ?? step.Name switch
     {
         FailoverSteps.Lock => new OperationStep(step, _frame.LockAsync) { FinallyAsync = _frame.UnlockAsync },
         FailoverSteps.Recheck => new OperationStep(step, _frame.Guarded(RecheckAsync)),
@@ -67,24 +51,24 @@ internal sealed class PacemakerFailoverRun : IFailoverRun
         {
             while (true)
             {
-                var nodes = await _observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false);
+                var nodes = await observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false);
                 var target = Of(nodes, Target.Name);
-                RefuseChanged(Of(nodes, _plan.From!), target);
+                RefuseChanged(Of(nodes, plan.From!), target);
 
                 // Where the target's agent does not say what Pacemaker has, any other does: nobody else is asked for the move either.
                 seen = target.IsPgcm ? nodes.Select(n => n.Pacemaker).FirstOrDefault(p => p is { Error: null }) : target.Pacemaker;
-                if (seen is { Error: null } && seen.Primary == _plan.From && seen.Synchronous == Target.Name)
+                if (seen is { Error: null } && seen.Primary == plan.From && seen.Synchronous == Target.Name)
                 {
-                    return string.Create(CultureInfo.InvariantCulture, $"revision {_plan.Revision}, {Target.Name} is the synchronous standby and has replayed {target.Postgres?.ReplayLsn?.ToString() ?? "what its agent does not say"}");
+                    return string.Create(CultureInfo.InvariantCulture, $"revision {plan.Revision}, {Target.Name} is the synchronous standby and has replayed {target.Postgres?.ReplayLsn?.ToString() ?? "what its agent does not say"}");
                 }
 
-                if (seen is not { Error: null, Synchronous: null } || seen.Primary != _plan.From)
+                if (seen is not { Error: null, Synchronous: null } || seen.Primary != plan.From)
                 {
                     throw Stale(seen, null);
                 }
 
                 // Its resource agent names nobody while it takes note of a standby that has come or gone.
-                await Task.Delay(BetweenLooks, _time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(BetweenLooks, time, cancellationToken).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException e) when (seen is not null)
@@ -113,7 +97,7 @@ internal sealed class PacemakerFailoverRun : IFailoverRun
     {
         // From here it is Pacemaker's to say.
         (_asked, Primary) = (true, null);
-        await _peers.AnyAsync(_config, Target.Name, agent => agent.MoveAsync(_frame.Token, Target.Name, cancellationToken)).ConfigureAwait(false);
+        await peers.AnyAsync(config, Target.Name, agent => agent.MoveAsync(_frame.Token, Target.Name, cancellationToken)).ConfigureAwait(false);
         return $"Pacemaker was asked to move the primary to {Target.Name}";
     }
 
@@ -121,7 +105,7 @@ internal sealed class PacemakerFailoverRun : IFailoverRun
     {
         try
         {
-            Promotion = await _peers.AnyAsync(_config, Target.Name, agent => agent.WaitForPromotionAsync(_frame.Token, Target.Name, cancellationToken)).ConfigureAwait(false);
+            Promotion = await peers.AnyAsync(config, Target.Name, agent => agent.WaitForPromotionAsync(_frame.Token, Target.Name, cancellationToken)).ConfigureAwait(false);
             Primary = Target.Name;
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
@@ -139,14 +123,14 @@ internal sealed class PacemakerFailoverRun : IFailoverRun
         var cleared = await ClearAsync(cancellationToken).ConfigureAwait(false);
         while (true)
         {
-            var nodes = await _observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false);
+            var nodes = await observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false);
             if (nodes.FirstOrDefault(n => n.IsRunningPrimary && (n.IsPgcm || n.Pacemaker?.Primary == n.Name)) is { Name: var name })
             {
                 Primary = name;
-                return $"{cleared}; {name} is the primary{(name == _plan.From ? " still" : "")}, and {await _frame.LeadToAsync(_config.Nodes.Single(n => n.Name == name), cancellationToken).ConfigureAwait(false)}";
+                return $"{cleared}; {name} is the primary{(name == plan.From ? " still" : "")}, and {await _frame.LeadToAsync(config.Nodes.Single(n => n.Name == name), cancellationToken).ConfigureAwait(false)}";
             }
 
-            await Task.Delay(BetweenLooks, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, time, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -158,7 +142,7 @@ internal sealed class PacemakerFailoverRun : IFailoverRun
             return "nothing was left";
         }
 
-        await _peers.ClearMoveAsync(_config, _time, Promotion is null ? _plan.From! : Target.Name, cancellationToken).ConfigureAwait(false);
+        await peers.ClearMoveAsync(config, time, Promotion is null ? plan.From! : Target.Name, cancellationToken).ConfigureAwait(false);
         _asked = false;
         return "the constraint was taken back";
     }
@@ -167,18 +151,18 @@ internal sealed class PacemakerFailoverRun : IFailoverRun
     {
         var left = nodes.ToList();
         var settled = "";
-        if (!_config.Pacemaker.ClearLockFile)
+        if (!config.Pacemaker.ClearLockFile)
         {
-            left.Remove(_plan.From!);
-            settled = $"; {_plan.From} is left down (pacemaker.clear_lock_file)";
+            left.Remove(plan.From!);
+            settled = $"; {plan.From} is left down (pacemaker.clear_lock_file)";
         }
-        else if (!left.Contains(_plan.From!))
+        else if (!left.Contains(plan.From!))
         {
-            settled = $"; {_plan.From} is left as Pacemaker has it";
+            settled = $"; {plan.From} is left as Pacemaker has it";
         }
         else
         {
-            settled = "; " + await BringBackAsync(_plan.From!, cancellationToken).ConfigureAwait(false);
+            settled = "; " + await BringBackAsync(plan.From!, cancellationToken).ConfigureAwait(false);
         }
 
         var states = new Dictionary<string, string>(StringComparer.Ordinal);
@@ -186,7 +170,7 @@ internal sealed class PacemakerFailoverRun : IFailoverRun
         {
             while (left.Count > 0)
             {
-                foreach (var node in (await _observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false)).Where(n => left.Contains(n.Name)))
+                foreach (var node in (await observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false)).Where(n => left.Contains(n.Name)))
                 {
                     states[node.Name] = node.Node.Evidence;
                     if (Streams(node))
@@ -195,7 +179,7 @@ internal sealed class PacemakerFailoverRun : IFailoverRun
                     }
                 }
 
-                await Task.Delay(BetweenLooks, _time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(BetweenLooks, time, cancellationToken).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException e)
@@ -214,7 +198,7 @@ internal sealed class PacemakerFailoverRun : IFailoverRun
             return false;
         }
 
-        return node.Name != _plan.From || node.Pacemaker?.Of(node.Name) is not { Failures.Count: > 0 };
+        return node.Name != plan.From || node.Pacemaker?.Of(node.Name) is not { Failures.Count: > 0 };
     }
 
     /// <summary>It has to have stopped first, which Pacemaker sees to.</summary>
@@ -222,10 +206,10 @@ internal sealed class PacemakerFailoverRun : IFailoverRun
     {
         while (await LookAsync(name, cancellationToken).ConfigureAwait(false) is { Postgres.PostmasterPid: not 0, Postgres.Role: NodeRole.Primary })
         {
-            await Task.Delay(BetweenLooks, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, time, cancellationToken).ConfigureAwait(false);
         }
 
-        return await _peers.Pacemaker(name).SettleAsync(_frame.Token, new UpstreamAddress(Target.Name, Target.Host, Target.Port), cancellationToken).ConfigureAwait(false);
+        return await peers.Pacemaker(name).SettleAsync(_frame.Token, new UpstreamAddress(Target.Name, Target.Host, Target.Port), cancellationToken).ConfigureAwait(false);
     }
 
     private static NodeObservation Of(IEnumerable<NodeObservation> nodes, string name) =>
@@ -235,7 +219,7 @@ internal sealed class PacemakerFailoverRun : IFailoverRun
     {
         try
         {
-            return await _peers.Node(name).GetStatusAsync(cancellationToken).ConfigureAwait(false);
+            return await peers.Node(name).GetStatusAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (PgClusterException)
         {

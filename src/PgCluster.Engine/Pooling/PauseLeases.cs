@@ -7,7 +7,12 @@ namespace PgCluster.Engine.Pooling;
 /// reached; when its caller went away while it was being reached; when this process ends. Whatever ends it, the resume is
 /// tried until it works, for as long as the process lives: nobody may be left waiting.
 /// </summary>
-public sealed class PauseLeases : IAsyncDisposable
+/// <param name="pooler">The pooler's name, for leases and messages.</param>
+/// <param name="console">Its console; the caller disposes it, after this keeper.</param>
+/// <param name="timeProvider">Clock of leases.</param>
+/// <param name="logger">Where every pause, resume and expiry is logged.</param>
+public sealed class PauseLeases(
+    string pooler, IPoolerConsole console, TimeProvider timeProvider, ILogger<PauseLeases> logger) : IAsyncDisposable
 {
     /// <summary>Longest expiry and timeout accepted.</summary>
     public static readonly TimeSpan Longest = TimeSpan.FromDays(1);
@@ -23,10 +28,6 @@ public sealed class PauseLeases : IAsyncDisposable
     // Two agents ask for the pause of one takeover, one right after the other.
     private static readonly TimeSpan SurelyPaused = TimeSpan.FromSeconds(1);
 
-    private readonly string _pooler;
-    private readonly IPoolerConsole _console;
-    private readonly TimeProvider _time;
-    private readonly ILogger _logger;
     private readonly Lock _sync = new();
 
     // One command at a time: a resume must come after the pause that it ends, never beside it.
@@ -37,19 +38,6 @@ public sealed class PauseLeases : IAsyncDisposable
     private PoolerPause? _last;
     private bool _isGivenAway;
     private bool _disposed;
-
-    /// <summary>Makes a keeper that holds nothing.</summary>
-    /// <param name="pooler">The pooler's name, for leases and messages.</param>
-    /// <param name="console">Its console; the caller disposes it, after this keeper.</param>
-    /// <param name="timeProvider">Clock of leases.</param>
-    /// <param name="logger">Where every pause, resume and expiry is logged.</param>
-    public PauseLeases(string pooler, IPoolerConsole console, TimeProvider timeProvider, ILogger<PauseLeases> logger)
-    {
-        _pooler = pooler;
-        _console = console;
-        _time = timeProvider;
-        _logger = logger;
-    }
 
     /// <summary>Called when clients begin to wait and when they are served again; on no particular thread, and never awaited: a pause waits for nobody.</summary>
     public Action? Changed { get; set; }
@@ -82,7 +70,7 @@ public sealed class PauseLeases : IAsyncDisposable
     {
         if (expiry <= TimeSpan.Zero)
         {
-            throw new PgClusterException(Reason.InvalidArgument, $"A pause of {_pooler} needs an expiry of more than zero, not {expiry}.") { Target = _pooler };
+            throw new PgClusterException(Reason.InvalidArgument, $"A pause of {pooler} needs an expiry of more than zero, not {expiry}.") { Target = pooler };
         }
 
         return PauseCoreAsync(id, holder, timeout, expiry, cancellationToken);
@@ -123,7 +111,7 @@ public sealed class PauseLeases : IAsyncDisposable
 
         if (id is null)
         {
-            await CommandAsync(token => _console.ResumeAsync(token), cancellationToken).ConfigureAwait(false);
+            await CommandAsync(token => console.ResumeAsync(token), cancellationToken).ConfigureAwait(false);
         }
 
         return false;
@@ -162,8 +150,8 @@ public sealed class PauseLeases : IAsyncDisposable
                 }
             }
 
-            PoolingLog.Killing(_logger, _pooler, string.Join(", ", databases));
-            await _console.KillAsync(databases, token).ConfigureAwait(false);
+            PoolingLog.Killing(logger, pooler, string.Join(", ", databases));
+            await console.KillAsync(databases, token).ConfigureAwait(false);
             return true;
         },
         cancellationToken);
@@ -217,13 +205,13 @@ public sealed class PauseLeases : IAsyncDisposable
                             }
                         }
 
-                        await _console.EndPauseAsync(token).ConfigureAwait(false);
+                        await console.EndPauseAsync(token).ConfigureAwait(false);
                         return true;
                     },
                     cancellationToken).ConfigureAwait(false);
                 if (done)
                 {
-                    PoolingLog.Recovered(_logger, _pooler);
+                    PoolingLog.Recovered(logger, pooler);
                 }
 
                 return;
@@ -233,8 +221,8 @@ public sealed class PauseLeases : IAsyncDisposable
                 error = exception.Message;
             }
 
-            PoolingLog.ResumeFailed(_logger, _pooler, "", "left by a predecessor", delay, error);
-            await Task.Delay(delay, _time, cancellationToken).ConfigureAwait(false);
+            PoolingLog.ResumeFailed(logger, pooler, "", "left by a predecessor", delay, error);
+            await Task.Delay(delay, timeProvider, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -262,7 +250,7 @@ public sealed class PauseLeases : IAsyncDisposable
             }
 
             _commands.Release();
-            await Task.Delay(BetweenLooks, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, timeProvider, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -300,9 +288,9 @@ public sealed class PauseLeases : IAsyncDisposable
             _last = kept.Last;
             if (kept.Lease is { } lease)
             {
-                _hold = new Hold { Lease = lease, Reached = true, ReachedAt = _time.GetTimestamp() };
+                _hold = new Hold { Lease = lease, Reached = true, ReachedAt = timeProvider.GetTimestamp() };
                 ArmUntil(_hold);
-                PoolingLog.Inherited(_logger, _pooler, lease.Holder, lease.Id, lease.ExpiresAt);
+                PoolingLog.Inherited(logger, pooler, lease.Holder, lease.Id, lease.ExpiresAt);
             }
         }
     }
@@ -331,11 +319,11 @@ public sealed class PauseLeases : IAsyncDisposable
         {
             try
             {
-                await ending.Done.WaitAsync(ShutdownBudget, _time).ConfigureAwait(false);
+                await ending.Done.WaitAsync(ShutdownBudget, timeProvider).ConfigureAwait(false);
             }
             catch (TimeoutException)
             {
-                PoolingLog.ResumeGivenUp(_logger, _pooler, hold!.Lease.Id);
+                PoolingLog.ResumeGivenUp(logger, pooler, hold!.Lease.Id);
             }
         }
 
@@ -353,18 +341,18 @@ public sealed class PauseLeases : IAsyncDisposable
     private async Task<PauseLease> PauseCoreAsync(
         string id, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken)
     {
-        var createdAt = _time.GetUtcNow();
-        var received = _time.GetTimestamp();
+        var createdAt = timeProvider.GetUtcNow();
+        var received = timeProvider.GetTimestamp();
         if (string.IsNullOrEmpty(id) || timeout < TimeSpan.Zero || timeout > Longest || expiry < TimeSpan.Zero || expiry > Longest)
         {
             throw new PgClusterException(
-                Reason.InvalidArgument, $"A pause of {_pooler} needs an id, and a timeout and an expiry from 0 to {Longest}; got {timeout} and {expiry}.")
+                Reason.InvalidArgument, $"A pause of {pooler} needs an id, and a timeout and an expiry from 0 to {Longest}; got {timeout} and {expiry}.")
             {
-                Target = _pooler,
+                Target = pooler,
             };
         }
 
-        using var budget = new CancellationTokenSource(timeout, _time);
+        using var budget = new CancellationTokenSource(timeout, timeProvider);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, budget.Token);
         Hold hold;
         bool extends;
@@ -376,23 +364,23 @@ public sealed class PauseLeases : IAsyncDisposable
             {
                 if (_disposed)
                 {
-                    throw new PgClusterException(Reason.PoolerUnreachable, $"The keeper of {_pooler} is shutting down.") { Target = _pooler };
+                    throw new PgClusterException(Reason.PoolerUnreachable, $"The keeper of {pooler} is shutting down.") { Target = pooler };
                 }
 
                 if (_finished.Contains(id, StringComparer.Ordinal))
                 {
-                    throw new PgClusterException(Reason.Cancelled, $"The pause {id} of {_pooler} has ended for good.") { Target = _pooler };
+                    throw new PgClusterException(Reason.Cancelled, $"The pause {id} of {pooler} has ended for good.") { Target = pooler };
                 }
 
                 if (_hold is null || (_hold.Ending is null && _hold.Lease.Id == id))
                 {
                     hold = _hold ??= new Hold();
                     extends = hold.Reached;
-                    isFresh = extends && _time.GetElapsedTime(hold.ReachedAt) < SurelyPaused;
+                    isFresh = extends && timeProvider.GetElapsedTime(hold.ReachedAt) < SurelyPaused;
                     hold.Lease = new PauseLease
                     {
                         Id = id,
-                        Pooler = _pooler,
+                        Pooler = pooler,
                         Holder = holder,
                         CreatedAt = createdAt,
                         ExpiresAt = expiry == TimeSpan.Zero ? DateTimeOffset.MaxValue : createdAt + expiry,
@@ -436,7 +424,7 @@ public sealed class PauseLeases : IAsyncDisposable
             await _commands.WaitAsync(reach.Token).ConfigureAwait(false);
             try
             {
-                await _console.PauseAsync(reach.Token).ConfigureAwait(false);
+                await console.PauseAsync(reach.Token).ConfigureAwait(false);
             }
             finally
             {
@@ -450,12 +438,12 @@ public sealed class PauseLeases : IAsyncDisposable
                 {
                     if (!hold.Reached)
                     {
-                        (hold.Reached, hold.ReachedAt) = (true, _time.GetTimestamp());
-                        _last = new PoolerPause { Id = hold.Lease.Id, Holder = holder, Since = _time.GetUtcNow() };
+                        (hold.Reached, hold.ReachedAt) = (true, timeProvider.GetTimestamp());
+                        _last = new PoolerPause { Id = hold.Lease.Id, Holder = holder, Since = timeProvider.GetUtcNow() };
                         Changed?.Invoke();
                     }
 
-                    PoolingLog.Paused(_logger, _pooler, holder, hold.Lease.Id, hold.Lease.ExpiresAt);
+                    PoolingLog.Paused(logger, pooler, holder, hold.Lease.Id, hold.Lease.ExpiresAt);
                     return hold.Lease;
                 }
             }
@@ -474,14 +462,14 @@ public sealed class PauseLeases : IAsyncDisposable
             ending = BeginEnd(hold, "the pause was not reached");
         }
 
-        PoolingLog.PauseFailed(_logger, _pooler, holder, hold.Lease.Id, failure.Message);
+        PoolingLog.PauseFailed(logger, pooler, holder, hold.Lease.Id, failure.Message);
 
         // The answer says that nobody is left paused, so it comes after the resume; when that fails it goes on behind.
         await ((Task)ending.FirstAttempt).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         caller.ThrowIfCancellationRequested();
         if (abortedBefore)
         {
-            throw new PgClusterException(Reason.Cancelled, $"The pause of {_pooler} was ended before it was reached: {ending.Cause}.", failure) { Target = _pooler };
+            throw new PgClusterException(Reason.Cancelled, $"The pause of {pooler} was ended before it was reached: {ending.Cause}.", failure) { Target = pooler };
         }
 
         if (bounded.IsCancellationRequested || failure is PgClusterException { Reason: Reason.PauseTimeout } or OperationCanceledException)
@@ -490,7 +478,7 @@ public sealed class PauseLeases : IAsyncDisposable
         }
 
         throw failure as PgClusterException
-            ?? new PgClusterException(Reason.PoolerUnreachable, $"Pooler {_pooler} could not be paused: {failure.Message}", failure) { Target = _pooler };
+            ?? new PgClusterException(Reason.PoolerUnreachable, $"Pooler {pooler} could not be paused: {failure.Message}", failure) { Target = pooler };
     }
 
     /// <summary>Sets the expiry of the hold's newest request; the ones before it become stale. Needs the lock.</summary>
@@ -499,8 +487,8 @@ public sealed class PauseLeases : IAsyncDisposable
         var generation = Disarm(hold);
         if (expiry > TimeSpan.Zero)
         {
-            var left = expiry - _time.GetElapsedTime(received);
-            hold.Timer = _time.CreateTimer(
+            var left = expiry - timeProvider.GetElapsedTime(received);
+            hold.Timer = timeProvider.CreateTimer(
                 _ => OnExpiry(hold, generation), null, left > TimeSpan.Zero ? left : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
         }
     }
@@ -510,8 +498,8 @@ public sealed class PauseLeases : IAsyncDisposable
     {
         if (hold.Lease.ExpiresAt < DateTimeOffset.MaxValue)
         {
-            var left = hold.Lease.ExpiresAt - _time.GetUtcNow();
-            Arm(hold, left > TimeSpan.Zero ? left : TimeSpan.FromTicks(1), _time.GetTimestamp());
+            var left = hold.Lease.ExpiresAt - timeProvider.GetUtcNow();
+            Arm(hold, left > TimeSpan.Zero ? left : TimeSpan.FromTicks(1), timeProvider.GetTimestamp());
         }
     }
 
@@ -530,11 +518,11 @@ public sealed class PauseLeases : IAsyncDisposable
             // A timer that was on its way when its pause ended or was extended must not end the one after it.
             if (_hold != hold || hold.Generation != generation || hold.Ending is not null)
             {
-                PoolingLog.StaleExpiry(_logger, _pooler, hold.Lease.Id);
+                PoolingLog.StaleExpiry(logger, pooler, hold.Lease.Id);
                 return;
             }
 
-            PoolingLog.Expired(_logger, _pooler, hold.Lease.Id);
+            PoolingLog.Expired(logger, pooler, hold.Lease.Id);
             BeginEnd(hold, "its expiry was over");
         }
     }
@@ -560,12 +548,12 @@ public sealed class PauseLeases : IAsyncDisposable
         {
             try
             {
-                await CommandAsync(token => _console.EndPauseAsync(token), _givenUp.Token).ConfigureAwait(false);
+                await CommandAsync(token => console.EndPauseAsync(token), _givenUp.Token).ConfigureAwait(false);
                 break;
             }
             catch (OperationCanceledException) when (_givenUp.IsCancellationRequested)
             {
-                ending.Attempted(new PgClusterException(Reason.PoolerUnreachable, $"Pooler {_pooler} may stay paused: its keeper has ended.") { Target = _pooler });
+                ending.Attempted(new PgClusterException(Reason.PoolerUnreachable, $"Pooler {pooler} may stay paused: its keeper has ended.") { Target = pooler });
                 return;
             }
             catch (Exception exception)
@@ -576,12 +564,12 @@ public sealed class PauseLeases : IAsyncDisposable
                     hold.ResumeError = exception.Message;
                 }
 
-                PoolingLog.ResumeFailed(_logger, _pooler, hold.Lease.Id, ending.Cause, delay, exception.Message);
+                PoolingLog.ResumeFailed(logger, pooler, hold.Lease.Id, ending.Cause, delay, exception.Message);
                 ending.Attempted(exception as PgClusterException
-                    ?? new PgClusterException(Reason.PoolerUnreachable, $"Pooler {_pooler} could not be resumed: {exception.Message}", exception) { Target = _pooler });
+                    ?? new PgClusterException(Reason.PoolerUnreachable, $"Pooler {pooler} could not be resumed: {exception.Message}", exception) { Target = pooler });
             }
 
-            await Task.Delay(delay, _time, _givenUp.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(delay, timeProvider, _givenUp.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         lock (_sync)
@@ -589,12 +577,12 @@ public sealed class PauseLeases : IAsyncDisposable
             _hold = null;
             if (hold.Reached)
             {
-                _last = _last! with { Until = _time.GetUtcNow(), EndedBy = ending.Cause };
+                _last = _last! with { Until = timeProvider.GetUtcNow(), EndedBy = ending.Cause };
                 Changed?.Invoke();
             }
         }
 
-        PoolingLog.Resumed(_logger, _pooler, hold.Lease.Id, ending.Cause);
+        PoolingLog.Resumed(logger, pooler, hold.Lease.Id, ending.Cause);
         hold.Dispose();
         ending.Attempted(null);
     }
@@ -612,7 +600,7 @@ public sealed class PauseLeases : IAsyncDisposable
         await _commands.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
-            using var budget = new CancellationTokenSource(AttemptTimeout, _time);
+            using var budget = new CancellationTokenSource(AttemptTimeout, timeProvider);
             using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, budget.Token);
             try
             {
@@ -621,8 +609,8 @@ public sealed class PauseLeases : IAsyncDisposable
             catch (OperationCanceledException exception) when (!cancellationToken.IsCancellationRequested)
             {
                 throw new PgClusterException(
-                    Reason.PoolerUnreachable, $"Pooler {_pooler} did not answer RESUME within {AttemptTimeout}.", exception)
-                { Target = _pooler };
+                    Reason.PoolerUnreachable, $"Pooler {pooler} did not answer RESUME within {AttemptTimeout}.", exception)
+                { Target = pooler };
             }
         }
         finally
@@ -632,10 +620,10 @@ public sealed class PauseLeases : IAsyncDisposable
     }
 
     private PgClusterException HeldByAnother(Hold hold) =>
-        new(Reason.LockHeld, $"Pooler {_pooler} is paused for {hold.Lease.Holder} under another lease until {hold.Lease.ExpiresAt:O}.") { Target = _pooler };
+        new(Reason.LockHeld, $"Pooler {pooler} is paused for {hold.Lease.Holder} under another lease until {hold.Lease.ExpiresAt:O}.") { Target = pooler };
 
     private PgClusterException TimedOut(TimeSpan timeout, string cause, Exception inner) =>
-        new(Reason.PauseTimeout, $"exceeded pause timeout of {timeout.TotalSeconds:0.###} s for pooler {_pooler}: {cause}", inner) { Target = _pooler };
+        new(Reason.PauseTimeout, $"exceeded pause timeout of {timeout.TotalSeconds:0.###} s for pooler {pooler}: {cause}", inner) { Target = pooler };
 
     private sealed class Hold : IDisposable
     {

@@ -9,32 +9,15 @@ namespace PgCluster.Engine.Pooling;
 /// because PgBouncer before 1.25 answers a RELOAD of a broken file as it does a good one. What fails is tried again for ever; a newer value takes the place of an
 /// older one at once. Keys that are gone or unreadable change nothing: the old state stays.
 /// </summary>
-public sealed class PoolerFollower
+public sealed class PoolerFollower(
+    string pooler, IPoolerConsole console, IPoolerConfig config, PoolerFollowerOptions options, TimeProvider timeProvider, ILogger<PoolerFollower> logger)
 {
     // What every server has and tools connect to: it goes along.
     private const string MaintenanceDatabase = "postgres";
 
-    private readonly string _pooler;
-    private readonly IPoolerConsole _console;
-    private readonly IPoolerConfig _config;
-    private readonly PoolerFollowerOptions _options;
-    private readonly TimeProvider _time;
-    private readonly ILogger _logger;
     private readonly Lock _sync = new();
     private PoolerFollowerState _state = new();
     private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-    /// <summary>Makes a follower; nothing happens before <see cref="RunAsync"/>.</summary>
-    public PoolerFollower(
-        string pooler, IPoolerConsole console, IPoolerConfig config, PoolerFollowerOptions options, TimeProvider timeProvider, ILogger<PoolerFollower> logger)
-    {
-        _pooler = pooler;
-        _console = console;
-        _config = config;
-        _options = options;
-        _time = timeProvider;
-        _logger = logger;
-    }
 
     /// <summary>Called after every change of <see cref="State"/>.</summary>
     public Action Changed { private get; init; } = () => { };
@@ -130,7 +113,7 @@ public sealed class PoolerFollower
         Change(state => state with { SeenRevision = wanted.Revision, LastError = wanted.Problem });
         if (wanted.Target is not { } target)
         {
-            PoolingLog.NothingToFollow(_logger, _pooler, wanted.Problem);
+            PoolingLog.NothingToFollow(logger, pooler, wanted.Problem);
             return;
         }
 
@@ -146,7 +129,7 @@ public sealed class PoolerFollower
                     return;
                 }
 
-                var pause = Task.Delay(_options.RetryInterval, _time, round.Token);
+                var pause = Task.Delay(options.RetryInterval, timeProvider, round.Token);
                 if (await WhenNewerAsync(newer, pause).ConfigureAwait(false))
                 {
                     return;
@@ -177,20 +160,20 @@ public sealed class PoolerFollower
 
     private async Task<bool> TryApplyAsync(WantedTarget wanted, PoolerTarget target, CancellationToken cancellationToken)
     {
-        var began = _time.GetTimestamp();
+        var began = timeProvider.GetTimestamp();
         string error;
-        using var budget = new CancellationTokenSource(_options.PoolerTimeout, _time);
+        using var budget = new CancellationTokenSource(options.PoolerTimeout, timeProvider);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, budget.Token);
         var doing = "rendering its configuration";
         try
         {
-            await _config.WriteAsync(target, either.Token).ConfigureAwait(false);
+            await config.WriteAsync(target, either.Token).ConfigureAwait(false);
             doing = "waiting for its answer to RELOAD";
-            var complaint = await _console.ReloadAsync(either.Token).ConfigureAwait(false);
+            var complaint = await console.ReloadAsync(either.Token).ConfigureAwait(false);
             IReadOnlyList<PoolerDatabase> databases;
             while (true)
             {
-                databases = await _console.ShowDatabasesAsync(either.Token).ConfigureAwait(false);
+                databases = await console.ShowDatabasesAsync(either.Token).ConfigureAwait(false);
                 var strays = target.StraysAmong(databases);
                 if (strays.Length == 0)
                 {
@@ -198,17 +181,17 @@ public sealed class PoolerFollower
                 }
 
                 doing = $"waiting for it to show the new address after RELOAD: still {strays}; its log says what is wrong with its configuration, and a database that is to lead elsewhere needs a PgBouncer of its own";
-                await Task.Delay(_options.ConfirmInterval, _time, either.Token).ConfigureAwait(false);
+                await Task.Delay(options.ConfirmInterval, timeProvider, either.Token).ConfigureAwait(false);
             }
 
-            PoolingLog.Followed(_logger, _pooler, target.ToString(), wanted.Revision, _time.GetElapsedTime(began));
+            PoolingLog.Followed(logger, pooler, target.ToString(), wanted.Revision, timeProvider.GetElapsedTime(began));
             doing = "rehearsing the announced redirect";
             var objection = wanted.Announced is { } announced ? await RehearseAsync(announced, databases, either.Token).ConfigureAwait(false) : null;
             Change(state => state with
             {
                 Target = target,
                 Revision = wanted.Revision,
-                AppliedAt = _time.GetUtcNow(),
+                AppliedAt = timeProvider.GetUtcNow(),
                 LastError = null,
                 Complaint = complaint is null ? null : $"PgBouncer has read its configuration in part only ({complaint}); its log has the line",
                 Rehearsed = wanted.Announced?.RunId,
@@ -224,7 +207,7 @@ public sealed class PoolerFollower
         }
         catch (OperationCanceledException)
         {
-            error = $"not done within {_options.PoolerTimeout}, {doing}";
+            error = $"not done within {options.PoolerTimeout}, {doing}";
         }
         catch (PgClusterException exception)
         {
@@ -232,7 +215,7 @@ public sealed class PoolerFollower
         }
 
         Change(state => state with { LastError = error });
-        PoolingLog.FollowFailed(_logger, _pooler, target.ToString(), wanted.Revision, _options.RetryInterval, error);
+        PoolingLog.FollowFailed(logger, pooler, target.ToString(), wanted.Revision, options.RetryInterval, error);
         return false;
     }
 
@@ -246,14 +229,14 @@ public sealed class PoolerFollower
             .ToArray();
         var objection = others.Length > 0
             ? $"it serves {string.Join(", ", others)} too, which would be led away together with {announced.SourceDatabase}"
-            : await _config.ObjectionAsync(announced, cancellationToken).ConfigureAwait(false);
+            : await config.ObjectionAsync(announced, cancellationToken).ConfigureAwait(false);
         if (objection is null)
         {
-            PoolingLog.Rehearsed(_logger, _pooler, announced.ToString(), announced.RunId);
+            PoolingLog.Rehearsed(logger, pooler, announced.ToString(), announced.RunId);
         }
         else
         {
-            PoolingLog.Objected(_logger, _pooler, announced.ToString(), announced.RunId, objection);
+            PoolingLog.Objected(logger, pooler, announced.ToString(), announced.RunId, objection);
         }
 
         return objection;

@@ -3,48 +3,36 @@ using System.Globalization;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>Looks at one pooler and says what it is doing, as a row; a pooler that does not answer is a row too.</summary>
-public sealed class PoolerProbe
+/// <param name="identity">What is configured of the pooler.</param>
+/// <param name="console">Its console.</param>
+/// <param name="keeper">Who keeps its pauses.</param>
+/// <param name="timeout">How long the console may take.</param>
+/// <param name="timeProvider">Clock of the timeout.</param>
+public sealed class PoolerProbe(
+    PoolerIdentity identity, IPoolerConsole console, PauseLeases keeper, TimeSpan timeout, TimeProvider timeProvider)
 {
     /// <summary>What to do about several processes behind one port.</summary>
     public const string OwnSocket = "give each process an entry of its own in [[poolers]], with its socket_directory";
 
-    private readonly PoolerIdentity _identity;
-    private readonly IPoolerConsole _console;
-    private readonly PauseLeases _keeper;
-    private readonly TimeSpan _timeout;
-    private readonly TimeProvider _time;
-
-    /// <summary>Makes a probe.</summary>
-    /// <param name="identity">What is configured of the pooler.</param>
-    /// <param name="console">Its console.</param>
-    /// <param name="keeper">Who keeps its pauses.</param>
-    /// <param name="timeout">How long the console may take.</param>
-    /// <param name="timeProvider">Clock of the timeout.</param>
-    public PoolerProbe(PoolerIdentity identity, IPoolerConsole console, PauseLeases keeper, TimeSpan timeout, TimeProvider timeProvider)
-    {
-        _identity = identity;
-        _console = console;
-        _keeper = keeper;
-        _timeout = timeout;
-        _time = timeProvider;
-    }
+    private readonly PoolerIdentity _identity = identity;
+    private readonly IPoolerConsole _console = console;
 
     /// <summary>Asks the console. Only the token's end is an exception.</summary>
     public async Task<PoolerInfo> ProbeAsync(CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(_timeout, _time);
+        using var budget = new CancellationTokenSource(timeout, timeProvider);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, budget.Token);
         try
         {
-            return Describe(_identity, await _console.LookAsync(either.Token).ConfigureAwait(false), _keeper.Status);
+            return Describe(_identity, await _console.LookAsync(either.Token).ConfigureAwait(false), keeper.Status);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return Silent(_identity, $"its console did not answer within {_timeout.TotalSeconds.ToString("0.###", CultureInfo.InvariantCulture)} s", _keeper.Status);
+            return Silent(_identity, $"its console did not answer within {timeout.TotalSeconds.ToString("0.###", CultureInfo.InvariantCulture)} s", keeper.Status);
         }
         catch (PgClusterException exception)
         {
-            return Silent(_identity, exception.Message, _keeper.Status);
+            return Silent(_identity, exception.Message, keeper.Status);
         }
     }
 

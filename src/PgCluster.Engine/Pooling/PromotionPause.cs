@@ -7,26 +7,12 @@ namespace PgCluster.Engine.Pooling;
 /// The pause of all poolers while a primary that is gone is being replaced: clients wait instead of failing. Begun by the first who knows, ended by whoever takes over: both
 /// know the lost leader's term, which makes the lease's id. A pooler that cannot be reached is left out, and each pause ends by itself.
 /// </summary>
-internal sealed class PromotionPause
+internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig config, TimeProvider time, string lostTerm, string holder)
 {
     private const string Prefix = "takeover-";
 
-    private readonly PoolerConnections _contacts;
-    private readonly ClusterConfig _config;
-    private readonly TimeProvider _time;
-    private readonly string _leaseId;
-    private readonly string _holder;
+    private readonly string _leaseId = LeaseOf(lostTerm);
     private Task<IReadOnlyList<Pause>> _pauses = Task.FromResult<IReadOnlyList<Pause>>([]);
-
-    /// <summary>Makes the pause for the end of a term; nothing is paused yet.</summary>
-    public PromotionPause(PoolerConnections contacts, ClusterConfig config, TimeProvider time, string lostTerm, string holder)
-    {
-        _contacts = contacts;
-        _config = config;
-        _time = time;
-        _leaseId = LeaseOf(lostTerm);
-        _holder = holder;
-    }
 
     /// <summary>The id of the pauses for the end of a term.</summary>
     public static string LeaseOf(string term) => Prefix + term;
@@ -62,7 +48,7 @@ internal sealed class PromotionPause
 
     private async Task GiveUpAsync(Pause pause)
     {
-        using var budget = new CancellationTokenSource(_config.Failover.ResumeTimeout, _time);
+        using var budget = new CancellationTokenSource(config.Failover.ResumeTimeout, time);
 
         // A request that is still on its way must not arrive after the resume. Its keeper lifts what a caller who left has asked for.
         await pause.CancelAsync().ConfigureAwait(false);
@@ -72,14 +58,14 @@ internal sealed class PromotionPause
     /// <summary>The poolers that lead to this cluster now.</summary>
     private async Task<IReadOnlyCollection<string>> ReadLeadingAsync()
     {
-        using var budget = new CancellationTokenSource(_config.Failover.PauseExpiry, _time);
-        return (await _contacts.ReadAsync(budget.Token).ConfigureAwait(false)).Names;
+        using var budget = new CancellationTokenSource(config.Failover.PauseExpiry, time);
+        return (await contacts.ReadAsync(budget.Token).ConfigureAwait(false)).Names;
     }
 
     private async Task FinishAsync(Pause pause, PoolerTarget target, Task<IReadOnlyCollection<string>> leading)
     {
         // The clients of a pooler that is late wait until their pause ends by itself, and no longer.
-        using var budget = new CancellationTokenSource(_config.Failover.PauseExpiry, _time);
+        using var budget = new CancellationTokenSource(config.Failover.PauseExpiry, time);
         if ((await leading.ConfigureAwait(false)).Contains(pause.Pooler))
         {
             await pause.Keeper.ConfirmTargetAsync(target, budget.Token).ConfigureAwait(false);
@@ -94,7 +80,7 @@ internal sealed class PromotionPause
     /// <summary>Lets no client wait for an answer of the primary that is gone.</summary>
     private async Task DropStraysAsync(IPoolerAgent keeper, PoolerTarget target)
     {
-        using var budget = new CancellationTokenSource(_config.Failover.PauseExpiry, _time);
+        using var budget = new CancellationTokenSource(config.Failover.PauseExpiry, time);
         try
         {
             await keeper.DropStraysAsync(target, budget.Token).ConfigureAwait(false);
@@ -107,10 +93,10 @@ internal sealed class PromotionPause
 
     private async Task<IReadOnlyList<Pause>> PauseAllAsync()
     {
-        using var budget = new CancellationTokenSource(_config.Etcd.Timeout, _time);
+        using var budget = new CancellationTokenSource(config.Etcd.Timeout, time);
         try
         {
-            var poolers = await _contacts.FindAsync(budget.Token).ConfigureAwait(false);
+            var poolers = await contacts.FindAsync(budget.Token).ConfigureAwait(false);
             return [.. poolers.Names.Select(name => new Pause(name, poolers.Keeper(name), PauseAsync))];
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
@@ -120,7 +106,7 @@ internal sealed class PromotionPause
     }
 
     private async Task PauseAsync(IPoolerAgent keeper, CancellationToken cancellationToken) =>
-        await keeper.PauseAsync(_leaseId, _holder, _config.Failover.PauseTimeout, _config.Failover.PauseExpiry, cancellationToken).ConfigureAwait(false);
+        await keeper.PauseAsync(_leaseId, holder, config.Failover.PauseTimeout, config.Failover.PauseExpiry, cancellationToken).ConfigureAwait(false);
 
 #pragma warning disable CA1001 // A token source without a timer holds nothing.
     private sealed class Pause

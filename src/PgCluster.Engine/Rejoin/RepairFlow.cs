@@ -8,25 +8,11 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Rejoin;
 
 /// <summary>Plans and runs repairs: what <see cref="RepairPlanner"/> decided, carried out by the node's agent.</summary>
-public sealed class RepairFlow
+public sealed class RepairFlow(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
 
-    private readonly IClusterStore _store;
-    private readonly IClusterPeers _peers;
-    private readonly ClusterObserver _observer;
-    private readonly ClusterConfig _config;
-    private readonly TimeProvider _time;
-
-    /// <summary>Makes a flow for the cluster of <paramref name="config"/>.</summary>
-    public RepairFlow(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
-    {
-        _store = store;
-        _peers = peers;
-        _observer = new ClusterObserver(store, peers, config, time);
-        _config = config;
-        _time = time;
-    }
+    private readonly ClusterObserver _observer = new(store, peers, config, time);
 
     /// <summary>Looks at the cluster and asks the node's agent what it would take. Changes nothing.</summary>
     /// <exception cref="PgClusterException">The agent could not find out, and why.</exception>
@@ -34,23 +20,23 @@ public sealed class RepairFlow
     {
         ArgumentNullException.ThrowIfNull(request);
         var view = await _observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
-        var id = Guid.CreateVersion7(_time.GetUtcNow()).ToString("n");
+        var id = Guid.CreateVersion7(time.GetUtcNow()).ToString("n");
         if (RepairPlanner.BeforeInspection(view, request, id) is { } settled)
         {
             return settled;
         }
 
-        using var budget = new CancellationTokenSource(_config.Failover.FollowTimeout, _time);
+        using var budget = new CancellationTokenSource(config.Failover.FollowTimeout, time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
         try
         {
-            var found = await _peers.Node(request.Node).InspectRejoinAsync(AddressOf(view.Primary!.Name), linked.Token).ConfigureAwait(false);
-            return RepairPlanner.Assess(view, request, found, _config.Failover, id);
+            var found = await peers.Node(request.Node).InspectRejoinAsync(AddressOf(view.Primary!.Name), linked.Token).ConfigureAwait(false);
+            return RepairPlanner.Assess(view, request, found, config.Failover, id);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             throw new PgClusterException(Reason.StepTimeout, string.Create(
-                CultureInfo.InvariantCulture, $"the agent of {request.Node} did not say within {_config.Failover.FollowTimeout.TotalSeconds:0.###} s what it takes to bring it back")) { Target = request.Node };
+                CultureInfo.InvariantCulture, $"the agent of {request.Node} did not say within {config.Failover.FollowTimeout.TotalSeconds:0.###} s what it takes to bring it back")) { Target = request.Node };
         }
     }
 
@@ -66,8 +52,8 @@ public sealed class RepairFlow
         ArgumentNullException.ThrowIfNull(plan);
         ArgumentNullException.ThrowIfNull(request);
         var operation = plan.Operation;
-        var runner = new OperationRunner(_time, _config.Failover.UndoTimeout, observer);
-        var held = new OperationLock(_store, _config, operation.Id, new LockHolder(request.Actor, $"repair of {plan.Name}"));
+        var runner = new OperationRunner(time, config.Failover.UndoTimeout, observer);
+        var held = new OperationLock(store, config, operation.Id, new LockHolder(request.Actor, $"repair of {plan.Name}"));
         OperationResult result;
         await using (held.ConfigureAwait(false))
         {
@@ -93,21 +79,21 @@ public sealed class RepairFlow
             NewPrimary = plan.Upstream,
             Timeline = plan.UpstreamTimeline,
         };
-        await OperationHistory.TryAddAsync(_store, report, _config.Failover.UndoTimeout, _time).ConfigureAwait(false);
+        await OperationHistory.TryAddAsync(store, report, config.Failover.UndoTimeout, time).ConfigureAwait(false);
         return report;
     }
 
     private async Task<string> RecheckAsync(RepairPlan plan, CancellationToken cancellationToken)
     {
-        if (_config.Manager == ClusterManager.Pacemaker)
+        if (config.Manager == ClusterManager.Pacemaker)
         {
-            var primary = (await _peers.Node(plan.Upstream!).GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres;
+            var primary = (await peers.Node(plan.Upstream!).GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres;
             return primary is { Role: NodeRole.Primary, State: NodeState.Running } && primary.Timeline == plan.UpstreamTimeline
                 ? string.Create(CultureInfo.InvariantCulture, $"{plan.Upstream} is the primary on timeline {primary.Timeline}")
                 : throw new PgClusterException(Reason.PlanStale, $"{plan.Upstream} is {primary.Role} and {primary.State} on timeline {primary.Timeline} now, the plan is for timeline {plan.UpstreamTimeline}") { Target = plan.Name };
         }
 
-        var leader = Leadership.LeaderRecord.FromJson((await _store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value);
+        var leader = Leadership.LeaderRecord.FromJson((await store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value);
         return leader?.Node == plan.Upstream && leader!.Timeline == plan.UpstreamTimeline
             ? string.Create(CultureInfo.InvariantCulture, $"{leader.Node} leads on timeline {leader.Timeline}")
             : throw new PgClusterException(Reason.PlanStale, $"{leader?.Node ?? "nobody"} leads now, the plan is for a standby of {plan.Upstream} on timeline {plan.UpstreamTimeline}") { Target = plan.Name };
@@ -119,7 +105,7 @@ public sealed class RepairFlow
             request.Method,
             plan.Method switch { RepairMethod.Follow => RejoinMethod.Follow, RepairMethod.Rewind => RejoinMethod.Rewind, _ => RejoinMethod.Clone },
             plan.DiscardedBytes, plan.KeepCopy);
-        var outcome = await _peers.Node(plan.Name).RejoinAsync(token, AddressOf(plan.Upstream!), order, cancellationToken).ConfigureAwait(false);
+        var outcome = await peers.Node(plan.Name).RejoinAsync(token, AddressOf(plan.Upstream!), order, cancellationToken).ConfigureAwait(false);
         return $"{outcome.Method}: {plan.Why}{(outcome.KeptDirectory is { } kept ? $"; what was discarded is in {kept}" : "")}";
     }
 
@@ -129,19 +115,19 @@ public sealed class RepairFlow
         var wanted = string.Create(CultureInfo.InvariantCulture, $"{upstream.Host}:{upstream.Port}");
         while (true)
         {
-            var now = (await _peers.Node(plan.Name).GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres;
+            var now = (await peers.Node(plan.Name).GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres;
             if (now is { Role: NodeRole.Standby, State: NodeState.Running } && now.UpstreamAddress == wanted && now.Timeline >= plan.UpstreamTimeline)
             {
                 return now.Evidence;
             }
 
-            await Task.Delay(BetweenLooks, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, time, cancellationToken).ConfigureAwait(false);
         }
     }
 
     private UpstreamAddress AddressOf(string name)
     {
-        var node = _config.Nodes.First(n => n.Name == name);
+        var node = config.Nodes.First(n => n.Name == name);
         return new UpstreamAddress(node.Name, node.Host, node.Port);
     }
 }

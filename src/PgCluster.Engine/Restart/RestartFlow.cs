@@ -6,30 +6,16 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Restart;
 
 /// <summary>Plans and runs restarts: carries out what <see cref="RestartPlanner"/> decided.</summary>
-public sealed class RestartFlow
+public sealed class RestartFlow(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
-    private readonly IClusterStore _store;
-    private readonly IClusterPeers _peers;
-    private readonly ClusterObserver _observer;
-    private readonly ClusterConfig _config;
-    private readonly TimeProvider _time;
-
-    /// <summary>Makes a flow for the cluster of <paramref name="config"/>.</summary>
-    public RestartFlow(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
-    {
-        _store = store;
-        _peers = peers;
-        _observer = new ClusterObserver(store, peers, config, time);
-        _config = config;
-        _time = time;
-    }
+    private readonly ClusterObserver _observer = new(store, peers, config, time);
 
     /// <summary>Looks at the cluster and says what would be restarted, in which order and why. Changes nothing.</summary>
     public async Task<OperationPlan> PlanAsync(RestartRequest request, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(request);
         var view = await _observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
-        return RestartPlanner.Assess(view, request, _config.Failover, Guid.CreateVersion7(_time.GetUtcNow()).ToString("n"));
+        return RestartPlanner.Assess(view, request, config.Failover, Guid.CreateVersion7(time.GetUtcNow()).ToString("n"));
     }
 
     /// <summary>
@@ -44,8 +30,8 @@ public sealed class RestartFlow
     {
         ArgumentNullException.ThrowIfNull(plan);
         ArgumentNullException.ThrowIfNull(request);
-        var runner = new OperationRunner(_time, _config.Failover.UndoTimeout, observer);
-        var run = new RestartRun(_store, _peers, _config, _time, plan, request.Actor);
+        var runner = new OperationRunner(time, config.Failover.UndoTimeout, observer);
+        var run = new RestartRun(store, peers, config, time, plan, request.Actor);
         OperationResult result;
         await using (run.ConfigureAwait(false))
         {
@@ -60,7 +46,7 @@ public sealed class RestartFlow
             NewPrimary = await run.LeaderNowAsync().ConfigureAwait(false) ?? plan.From,
             PausedSeconds = result.PausedSeconds(RestartSteps.Pause, RestartSteps.Resume),
         };
-        await OperationHistory.TryAddAsync(_store, report, _config.Failover.UndoTimeout, _time).ConfigureAwait(false);
+        await OperationHistory.TryAddAsync(store, report, config.Failover.UndoTimeout, time).ConfigureAwait(false);
         return report;
     }
 }

@@ -11,32 +11,17 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Restart;
 
 /// <summary>One run of a plan: gives each of its steps what carries it out, and keeps what one step leaves for the next.</summary>
-internal sealed class RestartRun : IAsyncDisposable
+internal sealed class RestartRun(
+    IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time, OperationPlan plan, string actor) : IAsyncDisposable
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
 
-    private readonly IClusterStore _store;
-    private readonly IClusterPeers _peers;
-    private readonly ClusterConfig _config;
-    private readonly TimeProvider _time;
-    private readonly OperationPlan _plan;
-    private readonly string _actor;
-    private readonly OperationLock _lock;
+    private readonly OperationPlan _plan = plan;
+    private readonly OperationLock _lock = new(store, config, plan.Id, new LockHolder(actor, $"restart of {plan.Node}"));
     private PoolerGroup? _poolers;
     private LeaderRecord? _leader;
     private int _synchronous;
     private long _pausedAt;
-
-    public RestartRun(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time, OperationPlan plan, string actor)
-    {
-        _store = store;
-        _peers = peers;
-        _config = config;
-        _time = time;
-        _plan = plan;
-        _actor = actor;
-        _lock = new OperationLock(store, config, plan.Id, new LockHolder(actor, $"restart of {plan.Node}"));
-    }
 
     private string Primary => _plan.From!;
 
@@ -60,7 +45,7 @@ internal sealed class RestartRun : IAsyncDisposable
     /// <summary>Who leads now; null when nobody does, or nobody says.</summary>
     public async Task<string?> LeaderNowAsync()
     {
-        using var budget = new CancellationTokenSource(_config.Etcd.Timeout, _time);
+        using var budget = new CancellationTokenSource(config.Etcd.Timeout, time);
         try
         {
             return (await ReadLeaderAsync(budget.Token).ConfigureAwait(false))?.Node;
@@ -83,16 +68,16 @@ internal sealed class RestartRun : IAsyncDisposable
             throw new PgClusterException(Reason.PlanStale, $"{_leader?.Node ?? "nobody"} leads now, the plan is for a cluster that {Primary} leads");
         }
 
-        _poolers = await PoolerGroup.FindAsync(_store, _peers, _config, cancellationToken).ConfigureAwait(false);
-        var redirect = Redirect.FromJson((await _store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false))?.Value);
+        _poolers = await PoolerGroup.FindAsync(store, peers, config, cancellationToken).ConfigureAwait(false);
+        var redirect = Redirect.FromJson((await store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false))?.Value);
         if (_plan.Node!.Split(',').Contains(Primary) && redirect is not { LeadsAway: true })
         {
-            await _poolers.RefuseUnplannedAsync(_plan, RestartSteps.Pause, _config.Failover, _time, cancellationToken).ConfigureAwait(false);
+            await _poolers.RefuseUnplannedAsync(_plan, RestartSteps.Pause, config.Failover, time, cancellationToken).ConfigureAwait(false);
         }
 
         foreach (var name in _plan.Node.Split(','))
         {
-            var server = (await _peers.Node(name).GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres;
+            var server = (await peers.Node(name).GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres;
             if (server.State != NodeState.Running || (server.Role == NodeRole.Primary) != (name == Primary))
             {
                 throw new PgClusterException(Reason.PlanStale, $"{name} is {server.Role} and {server.State} now: {server.Evidence}") { Target = name };
@@ -104,15 +89,15 @@ internal sealed class RestartRun : IAsyncDisposable
 
     private async Task<string> CheckpointAsync(CancellationToken cancellationToken)
     {
-        await _peers.Node(Primary).CheckpointAsync(_lock.Token, cancellationToken).ConfigureAwait(false);
+        await peers.Node(Primary).CheckpointAsync(_lock.Token, cancellationToken).ConfigureAwait(false);
         return "";
     }
 
     private async Task<string> PauseAsync(string[] poolers, CancellationToken cancellationToken)
     {
-        _pausedAt = _time.GetTimestamp();
-        await Poolers.PauseAsync(poolers, PauseId, _actor, _config.Failover, cancellationToken).ConfigureAwait(false);
-        return string.Create(CultureInfo.InvariantCulture, $"{poolers.Length} poolers, each for {_config.Failover.PauseExpiry.TotalSeconds:0.###} s at most");
+        _pausedAt = time.GetTimestamp();
+        await Poolers.PauseAsync(poolers, PauseId, actor, config.Failover, cancellationToken).ConfigureAwait(false);
+        return string.Create(CultureInfo.InvariantCulture, $"{poolers.Length} poolers, each for {config.Failover.PauseExpiry.TotalSeconds:0.###} s at most");
     }
 
     private async Task<string> ResumeAsync(string[] poolers, CancellationToken cancellationToken)
@@ -124,20 +109,20 @@ internal sealed class RestartRun : IAsyncDisposable
         }
 
         var resumed = await Poolers.ResumeAsync(poolers, PauseId, cancellationToken).ConfigureAwait(false);
-        return string.Create(CultureInfo.InvariantCulture, $"{resumed}, {_time.GetElapsedTime(_pausedAt).TotalMilliseconds:0} ms after the pause began");
+        return string.Create(CultureInfo.InvariantCulture, $"{resumed}, {time.GetElapsedTime(_pausedAt).TotalMilliseconds:0} ms after the pause began");
     }
 
     /// <summary>Not ended by the caller, and not by the loss of the lock: the agent brings back what it has stopped, and the next step must not come before.</summary>
     private async Task<string> RestartAsync(PlanStep step)
     {
-        using var budget = new CancellationTokenSource(TimeSpan.FromSeconds(step.BudgetSeconds), _time);
+        using var budget = new CancellationTokenSource(TimeSpan.FromSeconds(step.BudgetSeconds), time);
         if (step.Node != Primary || _synchronous == 0)
         {
             _synchronous = await CountSynchronousAsync(budget.Token).ConfigureAwait(false);
         }
 
-        await _peers.Node(step.Node).RestartServerAsync(_lock.Token, budget.Token).ConfigureAwait(false);
-        var now = (await _peers.Node(step.Node).GetStatusAsync(budget.Token).ConfigureAwait(false)).Postgres;
+        await peers.Node(step.Node).RestartServerAsync(_lock.Token, budget.Token).ConfigureAwait(false);
+        var now = (await peers.Node(step.Node).GetStatusAsync(budget.Token).ConfigureAwait(false)).Postgres;
         return string.Create(CultureInfo.InvariantCulture, $"postmaster {now.PostmasterPid}{(now.PendingSettings.Count > 0 ? $"; {now.PendingSettings.Count} settings still wait for a restart" : "")}");
     }
 
@@ -145,7 +130,7 @@ internal sealed class RestartRun : IAsyncDisposable
     {
         while (true)
         {
-            var primary = (await _peers.Node(Primary).GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres;
+            var primary = (await peers.Node(Primary).GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres;
             var missing = standbys.Where(s => !primary.Standbys.Any(p => p.Name == s && p.State == "streaming")).ToArray();
             var synchronous = Synchronous(primary);
             if (missing.Length == 0 && synchronous >= _synchronous)
@@ -153,15 +138,15 @@ internal sealed class RestartRun : IAsyncDisposable
                 return string.Create(CultureInfo.InvariantCulture, $"{string.Join(", ", standbys)} {(standbys.Length == 1 ? "streams" : "stream")}, {synchronous} synchronous");
             }
 
-            await Task.Delay(BetweenLooks, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, time, cancellationToken).ConfigureAwait(false);
         }
     }
 
     private async Task<int> CountSynchronousAsync(CancellationToken cancellationToken) =>
-        Synchronous((await _peers.Node(Primary).GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres);
+        Synchronous((await peers.Node(Primary).GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres);
 
     private static int Synchronous(PostgresStatus primary) => primary.Standbys.Count(s => s.SyncState is SyncState.Sync or SyncState.Quorum);
 
     private async Task<LeaderRecord?> ReadLeaderAsync(CancellationToken cancellationToken) =>
-        LeaderRecord.FromJson((await _store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value);
+        LeaderRecord.FromJson((await store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value);
 }

@@ -13,12 +13,14 @@ namespace PgCluster.Engine.Roles;
 /// voters, make before break. It works beside the agent's looks and reads the store only when a round is due, so that no look waits for it.
 /// </summary>
 /// <remarks>A node is online when the observers agree that it is healthy and it streams from this leader. A takeover changes nothing at once: who had a role is given <see cref="DownAfter"/> to find the new leader.</remarks>
-internal sealed partial class RoleLoop : IDisposable
+/// <param name="node">The node.</param>
+/// <param name="watch">The roles on record.</param>
+/// <param name="hook">What is run after every round; null for nothing.</param>
+internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleHook? hook) : IDisposable
 {
-    private readonly NodeContext _node;
-    private readonly RoleWatch _watch;
-    private readonly IRoleHook? _hook;
-    private readonly ILogger _logger;
+    private readonly NodeContext _node = node;
+    private readonly IRoleHook? _hook = hook;
+    private readonly ILogger _logger = node.Logger;
     private readonly SemaphoreSlim _one = new(1, 1);
     private readonly Dictionary<string, Liveness> _online = new(StringComparer.Ordinal);
     private string? _term;
@@ -27,18 +29,6 @@ internal sealed partial class RoleLoop : IDisposable
     private Task _hooked = Task.CompletedTask;
     private RolePlan? _last;
     private CancellationToken _end;
-
-    /// <summary>Makes the loop of one node; it works only while the node leads.</summary>
-    /// <param name="node">The node.</param>
-    /// <param name="watch">The roles on record.</param>
-    /// <param name="hook">What is run after every round; null for nothing.</param>
-    public RoleLoop(NodeContext node, RoleWatch watch, IRoleHook? hook)
-    {
-        _hook = hook;
-        _node = node;
-        _watch = watch;
-        _logger = node.Logger;
-    }
 
     /// <summary>How long a node has to be away, or to stream from nobody, until its role goes to another.</summary>
     private TimeSpan DownAfter => _node.Config.Failover.FollowTimeout / 3;
@@ -163,12 +153,12 @@ internal sealed partial class RoleLoop : IDisposable
         if (_term != term)
         {
             // What is at hand may be older than the leadership, or not there yet: whoever has a role on record must not be taken for one that has yet to come.
-            _watch.Last = RoleRecord.FromJson((await _node.Store.GetAsync(StoreKeys.Roles, cancellationToken).ConfigureAwait(false))?.Value);
+            watch.Last = RoleRecord.FromJson((await _node.Store.GetAsync(StoreKeys.Roles, cancellationToken).ConfigureAwait(false))?.Value);
             _online.Clear();
             (_term, _rounds) = (term, RoleRounds.None);
         }
 
-        var (record, now) = (_watch.Last, Now);
+        var (record, now) = (watch.Last, Now);
         return [.. _node.Config.Nodes.Select(n =>
         {
             var (role, suspension) = (RoleOf(n.Name, record, status), _node.SuspendedNodes.GetValueOrDefault(n.Name));
@@ -235,7 +225,7 @@ internal sealed partial class RoleLoop : IDisposable
             throw new PgClusterException(Reason.PlanStale, $"the roles were not changed: {_node.Self.Name} does not lead any more, or is about to hand over") { Target = _node.Self.Name };
         }
 
-        _watch.Last = record;
+        watch.Last = record;
         await OperationHistory.TrimAsync(_node.Store, cancellationToken).ConfigureAwait(false);
         foreach (var change in plan.Changes)
         {

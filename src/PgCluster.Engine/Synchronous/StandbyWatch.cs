@@ -5,26 +5,10 @@ namespace PgCluster.Engine.Synchronous;
 
 /// <summary>How long each standby has been well, or away, as the leader's looks at its own server tell.</summary>
 /// <remarks>Away: it does not stream, or it streams and has flushed nothing for <see cref="SynchronousPolicyRule.Settled"/> although there was WAL, or the observers miss it.</remarks>
-internal sealed class StandbyWatch
+internal sealed class StandbyWatch(
+    NodeConfig self, ClusterConfig config, Func<string, bool?> isHealthy, Func<string, bool> isSuspended, Func<string, bool> isVoter, TimeProvider time)
 {
-    private readonly NodeConfig _self;
-    private readonly ClusterConfig _config;
-    private readonly Func<string, bool?> _isHealthy;
-    private readonly Func<string, bool> _isSuspended;
-    private readonly Func<string, bool> _isVoter;
-    private readonly TimeProvider _time;
     private readonly Dictionary<string, Track> _tracks = new(StringComparer.Ordinal);
-
-    /// <summary>Makes the watch of one leader.</summary>
-    public StandbyWatch(NodeConfig self, ClusterConfig config, Func<string, bool?> isHealthy, Func<string, bool> isSuspended, Func<string, bool> isVoter, TimeProvider time)
-    {
-        _self = self;
-        _config = config;
-        _isHealthy = isHealthy;
-        _isSuspended = isSuspended;
-        _isVoter = isVoter;
-        _time = time;
-    }
 
     /// <summary>Forgets everything: another term begins, or the server comes back.</summary>
     public void Clear() => _tracks.Clear();
@@ -32,8 +16,8 @@ internal sealed class StandbyWatch
     /// <summary>One look.</summary>
     public IReadOnlyList<SynchronousStandby> Look(PostgresStatus server)
     {
-        var now = _time.GetTimestamp();
-        return [.. _config.Nodes.Where(n => n.Name != _self.Name).Select(n => Judge(n, server, now))];
+        var now = time.GetTimestamp();
+        return [.. config.Nodes.Where(n => n.Name != self.Name).Select(n => Judge(n, server, now))];
     }
 
     private SynchronousStandby Judge(NodeConfig node, PostgresStatus server, long now)
@@ -50,22 +34,22 @@ internal sealed class StandbyWatch
         }
 
         track.Flushed = flushed;
-        var stalled = _time.GetElapsedTime(track.MovedAt.Value, now) >= SynchronousPolicyRule.Settled;
-        var isHere = flushed is not null && !stalled && _isHealthy(node.Name) != false;
-        var isWell = isHere && server.Lsn is { } written && flushed!.Value.BytesBehind(written) <= _config.Synchronous.MaxLag;
+        var stalled = time.GetElapsedTime(track.MovedAt.Value, now) >= SynchronousPolicyRule.Settled;
+        var isHere = flushed is not null && !stalled && isHealthy(node.Name) != false;
+        var isWell = isHere && server.Lsn is { } written && flushed!.Value.BytesBehind(written) <= config.Synchronous.MaxLag;
         track.WasHere |= isHere;
         track.GoneSince = isHere ? null : track.GoneSince ?? (flushed is not null && stalled ? track.MovedAt : now);
         track.WellSince = isWell ? track.WellSince ?? now : null;
         return new SynchronousStandby(
             node.Name, node.FailureDomain, node.Weight, !node.NoFailover, Since(track.WellSince), Since(track.GoneSince),
             //// A new leader's standbys need a while to find it.
-            track.WasHere ? _config.Agent.ProbeInterval * 2 : _config.Failover.FollowTimeout / 3)
+            track.WasHere ? config.Agent.ProbeInterval * 2 : config.Failover.FollowTimeout / 3)
         {
-            IsSuspended = _isSuspended(node.Name),
-            IsVoter = _isVoter(node.Name),
+            IsSuspended = isSuspended(node.Name),
+            IsVoter = isVoter(node.Name),
         };
 
-        TimeSpan? Since(long? then) => then is { } t ? _time.GetElapsedTime(t, now) : null;
+        TimeSpan? Since(long? then) => then is { } t ? time.GetElapsedTime(t, now) : null;
     }
 
     private sealed class Track

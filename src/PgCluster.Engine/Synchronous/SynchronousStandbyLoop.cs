@@ -9,47 +9,29 @@ using PgCluster.Engine.Store;
 namespace PgCluster.Engine.Synchronous;
 
 /// <summary>Carries out <see cref="SynchronousPolicyRule"/> for a leader, one step a look, and gives a new leader the list it begins with.</summary>
-internal sealed partial class SynchronousStandbyLoop
+/// <param name="self">The node.</param>
+/// <param name="config">Its cluster.</param>
+/// <param name="server">Its PostgreSQL.</param>
+/// <param name="store">Where changes go to the history.</param>
+/// <param name="isHealthy">The observers' verdict on a node; null when there is none.</param>
+/// <param name="isSuspended">Whether a node is out of service.</param>
+/// <param name="isVoter">Whether a node is one of those that commits are to wait for.</param>
+/// <param name="time">The clock.</param>
+/// <param name="logger">The log.</param>
+internal sealed partial class SynchronousStandbyLoop(
+    NodeConfig self, ClusterConfig config, IPostgresServer server, IClusterStore store, Func<string, bool?> isHealthy, Func<string, bool> isSuspended,
+    Func<string, bool> isVoter, TimeProvider time, ILogger logger)
 {
-    private readonly NodeConfig _self;
-    private readonly ClusterConfig _config;
-    private readonly IPostgresServer _server;
-    private readonly IClusterStore _store;
-    private readonly Func<string, bool?> _isHealthy;
-    private readonly Func<string, bool> _isVoter;
-    private readonly StandbyWatch _standbys;
-    private readonly TimeProvider _time;
-    private readonly ILogger _logger;
+    private readonly NodeConfig _self = self;
+    private readonly ClusterConfig _config = config;
+    private readonly IPostgresServer _server = server;
+    private readonly Func<string, bool> _isVoter = isVoter;
+    private readonly StandbyWatch _standbys = new(self, config, isHealthy, isSuspended, isVoter, time);
     private (string Names, int Timeline) _seen;
     private long _seenAt;
     private bool _isAlone;
     private Lsn? _aloneSince;
     private string? _written;
-
-    /// <summary>Makes the keeper of one node.</summary>
-    /// <param name="self">The node.</param>
-    /// <param name="config">Its cluster.</param>
-    /// <param name="server">Its PostgreSQL.</param>
-    /// <param name="store">Where changes go to the history.</param>
-    /// <param name="isHealthy">The observers' verdict on a node; null when there is none.</param>
-    /// <param name="isSuspended">Whether a node is out of service.</param>
-    /// <param name="isVoter">Whether a node is one of those that commits are to wait for.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="logger">The log.</param>
-    public SynchronousStandbyLoop(
-        NodeConfig self, ClusterConfig config, IPostgresServer server, IClusterStore store, Func<string, bool?> isHealthy, Func<string, bool> isSuspended,
-        Func<string, bool> isVoter, TimeProvider time, ILogger logger)
-    {
-        _self = self;
-        _config = config;
-        _server = server;
-        _store = store;
-        _isHealthy = isHealthy;
-        _isVoter = isVoter;
-        _time = time;
-        _logger = logger;
-        _standbys = new StandbyWatch(self, config, isHealthy, isSuspended, isVoter, time);
-    }
 
     /// <summary>What this look asks for. <see cref="EnforceAsync"/> comes only after its record has been written.</summary>
     /// <param name="server">The leader's server.</param>
@@ -64,13 +46,13 @@ internal sealed partial class SynchronousStandbyLoop
         // Every process of the server has been told of a new list by the time a look sees it, and may be at its last acknowledgement under the old one.
         if (_seen != (server.SynchronousStandbyNames, server.Timeline))
         {
-            (_seen, _seenAt, _isAlone, _aloneSince) = ((server.SynchronousStandbyNames, server.Timeline), _time.GetTimestamp(), false, null);
+            (_seen, _seenAt, _isAlone, _aloneSince) = ((server.SynchronousStandbyNames, server.Timeline), time.GetTimestamp(), false, null);
         }
         else if (_aloneSince is null)
         {
             // One look later: what this one says of the server may have been seen before the time was over.
             _aloneSince = _isAlone ? server.Lsn : null;
-            _isAlone = _time.GetElapsedTime(_seenAt) >= _config.Agent.ProbeInterval;
+            _isAlone = time.GetElapsedTime(_seenAt) >= _config.Agent.ProbeInterval;
         }
 
         return SynchronousPolicyRule.Next(new SynchronousSituation(
@@ -88,12 +70,12 @@ internal sealed partial class SynchronousStandbyLoop
     {
         if (step.Enforce is { } list)
         {
-            var (began, clock) = (_time.GetUtcNow(), _time.GetTimestamp());
+            var (began, clock) = (time.GetUtcNow(), time.GetTimestamp());
             await _server.SetSynchronousStandbysAsync(list.Text, cancellationToken).ConfigureAwait(false);
             _written = list.Text;
             if (list.Text != _seen.Names)
             {
-                await RecordAsync(list, step.Why, began, _time.GetElapsedTime(clock), cancellationToken).ConfigureAwait(false);
+                await RecordAsync(list, step.Why, began, time.GetElapsedTime(clock), cancellationToken).ConfigureAwait(false);
             }
         }
 
@@ -110,7 +92,7 @@ internal sealed partial class SynchronousStandbyLoop
     public async Task<SynchronousList> PrepareAsync(PostgresStatus before, ElectionBallot ballot, CancellationToken cancellationToken)
     {
         var present = SynchronousList.Parse(before.SynchronousStandbyNames);
-        var own = First(present, _config, _self, node => ballot.Voters?.Contains(node, StringComparer.Ordinal) ?? _isHealthy(node) != false,
+        var own = First(present, _config, _self, node => ballot.Voters?.Contains(node, StringComparer.Ordinal) ?? isHealthy(node) != false,
             ballot.SuspendedNodes.ContainsKey, _isVoter, ballot.LastLeader?.Node);
         if (!own.IsSameAs(present))
         {
@@ -171,7 +153,7 @@ internal sealed partial class SynchronousStandbyLoop
             DurationSeconds = took.TotalSeconds,
             Steps = [new StepReport(isShort ? "degrade" : "change", StepPhase.Run, _self.Name, 0, took.TotalSeconds, true, why)],
         };
-        await OperationHistory.AddAsync(_store, report, cancellationToken).ConfigureAwait(false);
+        await OperationHistory.AddAsync(store, report, cancellationToken).ConfigureAwait(false);
     }
 
     [LoggerMessage(2140, LogLevel.Warning, "{Node} has too few synchronous standbys: {Why}")]

@@ -16,29 +16,15 @@ namespace PgCluster.Engine.Topology;
 /// Looks at a whole cluster: store, agents and keepers all at once, each within the health check's timeout, so that a dead host
 /// delays nobody. What does not answer is a row with a state, never an error.
 /// </summary>
-public sealed class ClusterObserver
+public sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
-    private readonly IClusterStore _store;
-    private readonly IClusterPeers _peers;
-    private readonly ClusterConfig _config;
-    private readonly StoreKeys _keys;
-    private readonly TimeProvider _time;
-
-    /// <summary>Makes an observer of the cluster of <paramref name="config"/>.</summary>
-    public ClusterObserver(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
-    {
-        _store = store;
-        _peers = peers;
-        _config = config;
-        _keys = new StoreKeys(config.Etcd.PrimaryKey);
-        _time = time;
-    }
+    private readonly StoreKeys _keys = new(config.Etcd.PrimaryKey);
 
     /// <summary>Every node of the configuration.</summary>
     public async Task<IReadOnlyList<NodeObservation>> ObserveNodesAsync(CancellationToken cancellationToken)
     {
         var suspended = SuspendedAsync(cancellationToken);
-        var answers = await Task.WhenAll(_config.Nodes.Select(n => AskAsync(n, cancellationToken))).ConfigureAwait(false);
+        var answers = await Task.WhenAll(config.Nodes.Select(n => AskAsync(n, cancellationToken))).ConfigureAwait(false);
         return PgcmNodes.Seen(
             Combine([.. answers.Select(a => (a.Node, a.Report, a.Error))], await suspended.ConfigureAwait(false)),
             answers.Where(a => a.IsPgcm).Select(a => a.Node.Name).ToHashSet(StringComparer.Ordinal));
@@ -49,15 +35,15 @@ public sealed class ClusterObserver
     {
         var registered = await ListOrEmptyAsync(StoreKeys.Poolers, cancellationToken).ConfigureAwait(false);
         var proxies = await ListOrEmptyAsync(StoreKeys.Proxies, cancellationToken).ConfigureAwait(false);
-        var known = _config.Poolers.ToDictionary(
+        var known = config.Poolers.ToDictionary(
             p => p.Name,
-            p => (Info: new PoolerInfo { Cluster = _config.Name, Name = p.Name, Host = p.Host, Port = p.Port, Node = p.Node.Length > 0 ? p.Node : null, Keeper = p.Keeper.ToString() }, Configured: true),
+            p => (Info: new PoolerInfo { Cluster = config.Name, Name = p.Name, Host = p.Host, Port = p.Port, Node = p.Node.Length > 0 ? p.Node : null, Keeper = p.Keeper.ToString() }, Configured: true),
             StringComparer.Ordinal);
         foreach (var entry in registered)
         {
             if (PoolerRegistration.FromJson(entry.Value) is { } pooler)
             {
-                known[pooler.Name] = (pooler with { Cluster = _config.Name }, known.ContainsKey(pooler.Name));
+                known[pooler.Name] = (pooler with { Cluster = config.Name }, known.ContainsKey(pooler.Name));
             }
         }
 
@@ -69,14 +55,14 @@ public sealed class ClusterObserver
     /// <summary>The whole cluster.</summary>
     public async Task<ClusterView> ObserveAsync(CancellationToken cancellationToken)
     {
-        var health = _store.GetHealthAsync(cancellationToken);
+        var health = store.GetHealthAsync(cancellationToken);
         var nodes = ObserveNodesAsync(cancellationToken);
         var poolers = ObservePoolersAsync(cancellationToken);
         await Task.WhenAll(health, nodes, poolers).ConfigureAwait(false);
         var view = new ClusterView
         {
-            Cluster = _config.Name,
-            Manager = _config.Manager,
+            Cluster = config.Name,
+            Manager = config.Manager,
             Store = await health.ConfigureAwait(false),
             Nodes = await nodes.ConfigureAwait(false),
             Poolers = await poolers.ConfigureAwait(false),
@@ -86,12 +72,12 @@ public sealed class ClusterObserver
             return view;
         }
 
-        var published = _store.GetAsync(_keys.Primary, cancellationToken);
-        var decision = _store.GetAsync(StoreKeys.Operation, cancellationToken);
-        var synchronous = _store.GetAsync(StoreKeys.Synchronous, cancellationToken);
-        var redirect = _store.GetAsync(StoreKeys.Redirect, cancellationToken);
-        var leader = _store.GetAsync(StoreKeys.Leader, cancellationToken);
-        var held = _store.GetLockAsync(_keys.Lock, cancellationToken);
+        var published = store.GetAsync(_keys.Primary, cancellationToken);
+        var decision = store.GetAsync(StoreKeys.Operation, cancellationToken);
+        var synchronous = store.GetAsync(StoreKeys.Synchronous, cancellationToken);
+        var redirect = store.GetAsync(StoreKeys.Redirect, cancellationToken);
+        var leader = store.GetAsync(StoreKeys.Leader, cancellationToken);
+        var held = store.GetLockAsync(_keys.Lock, cancellationToken);
         await Task.WhenAll(published, decision, synchronous, redirect, leader, held).ConfigureAwait(false);
         view = view with
         {
@@ -105,13 +91,13 @@ public sealed class ClusterObserver
 
         if (view.Primary is { } primary)
         {
-            var blockers = FromPrimaryAsync((agent, ct) => agent.GetOpenTransactionsAsync(_config.Failover.BlockerAge, ct));
+            var blockers = FromPrimaryAsync((agent, ct) => agent.GetOpenTransactionsAsync(config.Failover.BlockerAge, ct));
             var unlogged = FromPrimaryAsync((agent, ct) => agent.GetUnloggedTablesAsync(ct));
             view = view with { Blockers = await blockers.ConfigureAwait(false), UnloggedTables = await unlogged.ConfigureAwait(false) };
         }
         else if (!view.RunningPrimaries.Any() && view.PublishedPrimary is { } entry && PrimaryAddress.TryParse(entry.Value, out var address))
         {
-            view = view with { PublishedPrimaryAnswers = await _peers.PostgresAnswersAsync(address.Host, address.Port, cancellationToken).ConfigureAwait(false) };
+            view = view with { PublishedPrimaryAnswers = await peers.PostgresAnswersAsync(address.Host, address.Port, cancellationToken).ConfigureAwait(false) };
         }
 
         return view;
@@ -120,7 +106,7 @@ public sealed class ClusterObserver
         {
             try
             {
-                return await WithinAsync(ct => ask(_peers.Node(view.Primary!.Name), ct), cancellationToken).ConfigureAwait(false) ?? [];
+                return await WithinAsync(ct => ask(peers.Node(view.Primary!.Name), ct), cancellationToken).ConfigureAwait(false) ?? [];
             }
             catch (PgClusterException)
             {
@@ -145,7 +131,7 @@ public sealed class ClusterObserver
             return new NodeObservation(
                 new ClusterNode
                 {
-                    Cluster = _config.Name,
+                    Cluster = config.Name,
                     Name = a.Node.Name,
                     Host = a.Node.Host,
                     Port = a.Node.Port,
@@ -183,7 +169,7 @@ public sealed class ClusterObserver
     {
         try
         {
-            return await WithinAsync(ct => NodeSuspensions.ReadAsync(_store, ct), cancellationToken).ConfigureAwait(false);
+            return await WithinAsync(ct => NodeSuspensions.ReadAsync(store, ct), cancellationToken).ConfigureAwait(false);
         }
         catch (PgClusterException)
         {
@@ -196,7 +182,7 @@ public sealed class ClusterObserver
     {
         try
         {
-            return LastLeader.FromJson((await WithinAsync(ct => _store.GetAsync(StoreKeys.LastLeader, ct), cancellationToken).ConfigureAwait(false))?.Value);
+            return LastLeader.FromJson((await WithinAsync(ct => store.GetAsync(StoreKeys.LastLeader, ct), cancellationToken).ConfigureAwait(false))?.Value);
         }
         catch (PgClusterException)
         {
@@ -205,13 +191,13 @@ public sealed class ClusterObserver
     }
 
     private string NameOf(string address) =>
-        _config.Nodes.FirstOrDefault(n => string.Create(CultureInfo.InvariantCulture, $"{n.Host}:{n.Port}") == address)?.Name ?? address;
+        config.Nodes.FirstOrDefault(n => string.Create(CultureInfo.InvariantCulture, $"{n.Host}:{n.Port}") == address)?.Name ?? address;
 
     private async Task<(NodeConfig Node, NodeReport? Report, string Error, bool IsPgcm)> AskAsync(NodeConfig node, CancellationToken cancellationToken)
     {
         try
         {
-            return (node, await WithinAsync(_peers.Node(node.Name).GetStatusAsync, cancellationToken).ConfigureAwait(false), "", false);
+            return (node, await WithinAsync(peers.Node(node.Name).GetStatusAsync, cancellationToken).ConfigureAwait(false), "", false);
         }
         catch (PgClusterException e)
         {
@@ -223,7 +209,7 @@ public sealed class ClusterObserver
     {
         try
         {
-            return await WithinAsync(_peers.Pooler(pooler.Name, pooler.Keeper).GetAsync, cancellationToken).ConfigureAwait(false) with { Cluster = _config.Name };
+            return await WithinAsync(peers.Pooler(pooler.Name, pooler.Keeper).GetAsync, cancellationToken).ConfigureAwait(false) with { Cluster = config.Name };
         }
         catch (PgClusterException e)
         {
@@ -235,7 +221,7 @@ public sealed class ClusterObserver
     {
         try
         {
-            return (await _store.ListAsync(prefix, cancellationToken).ConfigureAwait(false)).Entries;
+            return (await store.ListAsync(prefix, cancellationToken).ConfigureAwait(false)).Entries;
         }
         catch (PgClusterException)
         {
@@ -246,7 +232,7 @@ public sealed class ClusterObserver
 
     private async Task<T> WithinAsync<T>(Func<CancellationToken, Task<T>> ask, CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(_config.Failover.HealthCheckTimeout, _time);
+        using var budget = new CancellationTokenSource(config.Failover.HealthCheckTimeout, time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
         try
         {
@@ -255,7 +241,7 @@ public sealed class ClusterObserver
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             throw new PgClusterException(Reason.AgentUnreachable, string.Create(
-                CultureInfo.InvariantCulture, $"no answer within {_config.Failover.HealthCheckTimeout.TotalSeconds:0.###} s"));
+                CultureInfo.InvariantCulture, $"no answer within {config.Failover.HealthCheckTimeout.TotalSeconds:0.###} s"));
         }
     }
 }

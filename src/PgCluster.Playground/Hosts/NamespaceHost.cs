@@ -4,37 +4,26 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Playground.Hosts;
 
 /// <summary>A host of a <see cref="HostNetwork"/>: its processes, its cable and its power.</summary>
-internal sealed class NamespaceHost
+internal sealed class NamespaceHost(HostNetwork network, HostOptions options, int number)
 {
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan Again = TimeSpan.FromMilliseconds(5);
 
-    private readonly HostNetwork _network;
-    private readonly HostOptions _options;
     private string _space = "";
     private ProcessIdentity? _init;
 
-    internal NamespaceHost(HostNetwork network, HostOptions options, int number)
-    {
-        _network = network;
-        _options = options;
-        Number = number;
-        Disk = network.DiskOf(options.Name);
-        Address = string.Create(CultureInfo.InvariantCulture, $"198.18.0.{number}");
-    }
-
-    internal string Name => _options.Name;
+    internal string Name => options.Name;
 
     /// <summary>What its address ends with.</summary>
-    internal int Number { get; }
+    internal int Number { get; } = number;
 
     /// <summary>Its address, which stays when it is switched off and on.</summary>
-    internal string Address { get; }
+    internal string Address { get; } = string.Create(CultureInfo.InvariantCulture, $"198.18.0.{number}");
 
     /// <summary>Directory of its disk, the same inside and at the hub.</summary>
-    internal string Disk { get; }
+    internal string Disk { get; } = network.DiskOf(options.Name);
 
-    internal TimeProvider Time => _network.Time;
+    internal TimeProvider Time => network.Time;
 
     /// <summary>True while it has power.</summary>
     internal bool IsOn => _init is { IsRunning: true };
@@ -111,10 +100,10 @@ internal sealed class NamespaceHost
     }
 
     /// <summary>Pulls its cable: nothing passes from it or to it, and nobody is told.</summary>
-    internal Task UnplugAsync() => _network.RunAtHubAsync("ip", "link", "set", Port, "down");
+    internal Task UnplugAsync() => network.RunAtHubAsync("ip", "link", "set", Port, "down");
 
     /// <summary>Plugs its cable in.</summary>
-    internal Task PlugAsync() => _network.RunAtHubAsync("ip", "link", "set", Port, "up");
+    internal Task PlugAsync() => network.RunAtHubAsync("ip", "link", "set", Port, "up");
 
     /// <summary>Cuts its power: no process has another word, no connection ends. Its disk stays.</summary>
     internal async Task PowerOffAsync(CancellationToken cancellationToken)
@@ -131,9 +120,9 @@ internal sealed class NamespaceHost
 
         // The kernel takes the port away with the dead namespace, but only when it has time for it; the same one is to be had at once.
         await ProgramRunner.RunAsync(
-            _network.AtHub(new ProgramCommand("ip", ["link", "delete", Port])), Budget, Time, cancellationToken).ConfigureAwait(false);
+            network.AtHub(new ProgramCommand("ip", ["link", "delete", Port])), Budget, Time, cancellationToken).ConfigureAwait(false);
         _init = null;
-        _network.Save(this, null);
+        network.Save(this, null);
     }
 
     /// <summary>Switches it on: nothing runs in it yet, and of what was written only its disk is there.</summary>
@@ -144,32 +133,32 @@ internal sealed class NamespaceHost
             return;
         }
 
-        var log = Path.Combine(_network.Root, Name + ".log");
+        var log = Path.Combine(network.Root, Name + ".log");
         using var unshare = await DetachedProcess.StartAsync(
-            _network.AtHub(new ProgramCommand(
+            network.AtHub(new ProgramCommand(
                 "unshare",
                 [
                     "--net", "--mount", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc", "--",
-                    "/bin/sh", "-c", HostScripts.Init, "init", Name, .. _options.PrivateDirectories, "", .. _options.Mounts.SelectMany(mount => new[] { mount.Source, mount.Target }),
+                    "/bin/sh", "-c", HostScripts.Init, "init", Name, .. options.PrivateDirectories, "", .. options.Mounts.SelectMany(mount => new[] { mount.Source, mount.Target }),
                 ])
             {
-                Environment = _network.Environment,
+                Environment = network.Environment,
                 WorkingDirectory = "/",
             }),
             log, cancellationToken).ConfigureAwait(false);
         var init = await UntilAsync(() => HostProcesses.OnlyChildOf(unshare.Id), log, cancellationToken).ConfigureAwait(false);
-        _network.Save(this, init);
+        network.Save(this, init);
         await UntilAsync(() => File.Exists(string.Create(CultureInfo.InvariantCulture, $"/proc/{init.Pid}/root/run/host-is-up")) ? init : null, log, cancellationToken)
             .ConfigureAwait(false);
         _space = HostProcesses.NamespaceOf(init.Pid)!;
         _init = init;
-        await _network.RunAtHubAsync(
+        await network.RunAtHubAsync(
             "ip", "link", "add", Port, "type", "veth", "peer", "name", "eth0", "address", Mac, "netns", init.Pid.ToString(CultureInfo.InvariantCulture))
             .ConfigureAwait(false);
         await RunAsync(new ProgramCommand("ip", ["address", "add", Address + "/24", "dev", "eth0"]), cancellationToken).ConfigureAwait(false);
         await RunAsync(new ProgramCommand("ip", ["link", "set", "eth0", "up"]), cancellationToken).ConfigureAwait(false);
-        await _network.RunAtHubAsync("ip", "link", "set", Port, "master", "br0", "up").ConfigureAwait(false);
-        await _network.RenewCutsAsync(this).ConfigureAwait(false);
+        await network.RunAtHubAsync("ip", "link", "set", Port, "master", "br0", "up").ConfigureAwait(false);
+        await network.RenewCutsAsync(this).ConfigureAwait(false);
     }
 
     /// <summary>Sends what is meant for a peer to another station; null for the peer itself again.</summary>
@@ -190,7 +179,7 @@ internal sealed class NamespaceHost
             FileName = "nsenter",
             Arguments = [.. HostNetwork.Target(init.Pid), "--net", "--mount", "--uts", "--ipc", "--pid", "--", program, .. arguments],
             Account = null,
-            Environment = _network.Environment.Concat(command.Environment).ToDictionary(),
+            Environment = network.Environment.Concat(command.Environment).ToDictionary(),
         };
     }
 
