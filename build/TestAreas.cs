@@ -22,6 +22,9 @@ static class TestAreas
         ["src/PgCluster.Agent/Commands/"] = ["Failover"],
         ["src/PgCluster.Client/"] = ["Client", "Failover"],
         ["src/PgCluster.Cmdlets/"] = ["Module"],
+        ["src/PgCluster.Core/Operations/"] = ["Operations", "Failover", "Switchover"],
+        ["src/PgCluster.Core/Postgres/"] = ["Postgres", "Switchover"],
+        ["src/PgCluster.Core/Process/"] = ["Process", "Postgres"],
         ["src/PgCluster.Engine/"] = ["Failover"],
         ["src/PgCluster.Engine/Daemons/"] = ["Daemons", "Upgrade"],
         ["src/PgCluster.Engine/Election/"] = ["Election", "Failover"],
@@ -40,6 +43,7 @@ static class TestAreas
         ["src/PgCluster.Playground/"] = ["Playground"],
         ["src/PgCluster.Playground/Pacemaker/"] = ["Playground", "Pacemaker"],
         ["src/PgCluster.Switchover/"] = ["Switchover"],
+        ["src/PgCluster.Switchover/Nodes/"] = ["Switchover"],
     };
 
     // Subject of each Pester file, and whether the quick run has it.

@@ -185,7 +185,7 @@ async Task ThereAndBackAsync(Site source, Site target, ClusterConnection cluster
     await EndAsync(switchover);
 }
 
-async Task<SwitchoverConnection> DefineAsync(Site source, Site target, SwitchoverEngine engine, SwitchoverStop how)
+async Task<SwitchoverClient> DefineAsync(Site source, Site target, SwitchoverEngine engine, SwitchoverStop how)
 {
     var options = new SwitchoverOptions
     {
@@ -200,12 +200,12 @@ async Task<SwitchoverConnection> DefineAsync(Site source, Site target, Switchove
         // It has no key, so the change log cannot carry it; nothing is in it.
         ExcludedTables = how == SwitchoverStop.Pooler ? ["public.pgbench_history"] : [],
     };
-    var switchover = SwitchoverConnection.Open(options.SourceUri, options.TargetUri);
+    var switchover = SwitchoverClient.Open(options.SourceUri, options.TargetUri);
     await switchover.DefineAsync(options, token);
     return switchover;
 }
 
-async Task<OperationReport> MoveAsync(SwitchoverConnection switchover, ClusterConnection? cluster, bool rollback, IOperationObserver? observer)
+async Task<OperationReport> MoveAsync(SwitchoverClient switchover, ClusterConnection? cluster, bool rollback, IOperationObserver? observer)
 {
     var plan = await switchover.PlanAsync(null, rollback, token);
     var report = await switchover.RunAsync(plan, cluster, "bench", "bench", observer, null, token);
@@ -214,7 +214,7 @@ async Task<OperationReport> MoveAsync(SwitchoverConnection switchover, ClusterCo
         : throw new InvalidOperationException($"the switchover {report.Outcome}: {report.Error}\n{string.Join('\n', report.Steps)}");
 }
 
-async Task EndAsync(SwitchoverConnection switchover)
+async Task EndAsync(SwitchoverClient switchover)
 {
     await switchover.CompleteAsync(token);
     await switchover.ResetAsync(token);

@@ -24,7 +24,6 @@ namespace PgCluster.Engine;
 [JsonSerializable(typeof(Health.HealthReport))]
 [JsonSerializable(typeof(Pooling.ProxyReport))]
 [JsonSerializable(typeof(Switchover.Redirect))]
-[JsonSerializable(typeof(Switchover.SwitchoverNodeData))]
 [JsonSerializable(typeof(ClusterSuspension))]
 [JsonSerializable(typeof(NodeSuspension))]
 [JsonSerializable(typeof(Rejoin.RejoinSituation))]
@@ -37,8 +36,6 @@ namespace PgCluster.Engine;
 [JsonSerializable(typeof(RolePlan))]
 [JsonSerializable(typeof(ClusterDaemon))]
 [JsonSerializable(typeof(Daemons.DaemonOrder))]
-[JsonSerializable(typeof(SwitchoverProgress))]
-[JsonSerializable(typeof(Switchover.SwitchoverDefinition))]
 internal sealed partial class EngineJson : JsonSerializerContext
 {
     /// <summary>Reads what was written as JSON; null when it is not that, or nothing.</summary>

@@ -1,7 +1,6 @@
 using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Npgsql;
-using PgCluster.Adapters.Switchover;
 
 namespace PgCluster.Switchover;
 
@@ -209,4 +208,14 @@ internal sealed class GateSide : IAsyncDisposable
     private PgClusterException NotPrepared(Exception? cause) => new(
         Reason.InvalidConfiguration,
         $"The {Name} database does not say whether it is in charge: it has no row in {SwitchoverObjects.Schema}.state. Prepare the switchover first.", cause);
+}
+
+/// <summary>What the gate logs; events 4020 to 4029.</summary>
+internal static partial class GateLog
+{
+    [LoggerMessage(4020, LogLevel.Information, "The application works on the {Side} database from here on: {Database}")]
+    internal static partial void Moved(ILogger logger, string side, string database);
+
+    [LoggerMessage(4021, LogLevel.Warning, "A connection to the {Side} database could not release its locks and is closed")]
+    internal static partial void NotReleased(ILogger logger, string side, Exception exception);
 }

@@ -1,5 +1,4 @@
 using Npgsql;
-using PgCluster.Adapters.Switchover;
 
 namespace PgCluster.Switchover;
 

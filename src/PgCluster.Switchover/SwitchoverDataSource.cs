@@ -1,8 +1,6 @@
 using System.Data.Common;
 using Microsoft.Extensions.Logging;
 using Npgsql;
-using PgCluster.Adapters.Switchover;
-using PgCluster.Engine.Switchover;
 
 namespace PgCluster.Switchover;
 

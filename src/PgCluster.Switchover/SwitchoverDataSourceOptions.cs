@@ -1,8 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
-using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Switchover;
 
 namespace PgCluster.Switchover;
 

@@ -1,6 +1,3 @@
-using PgCluster.Adapters.Switchover;
-using PgCluster.Engine.Switchover;
-
 namespace PgCluster.Switchover;
 
 /// <summary>An application's part in switchovers, while it lives.</summary>

@@ -26,7 +26,7 @@ internal static class SwitchoverCommand
         return option;
     }
 
-    private static SwitchoverConnection Open(ParseResult parsed)
+    private static SwitchoverClient Open(ParseResult parsed)
     {
         var limits = new SwitchoverLimits();
         limits = limits with
@@ -41,7 +41,7 @@ internal static class SwitchoverCommand
             Console.Error.WriteLine("warning: everybody on this machine can read a password among the arguments -- leave it out, and name a password file by PGPASSFILE, or write ~/.pgpass");
         }
 
-        return SwitchoverConnection.Open(source, target, limits);
+        return SwitchoverClient.Open(source, target, limits);
     }
 
     /// <summary>Whether a URI has a password, as user:password@host or as a parameter.</summary>
@@ -103,7 +103,7 @@ internal static class SwitchoverCommand
             await using var switchover = Open(parsed);
             var json = parsed.GetValue(ConfigurationOptions.Json);
             var plan = await switchover.PlanAsync(null, parsed.GetValue(rollback), cancellationToken);
-            var refusal = SwitchoverConnection.RefusalOf(plan);
+            var refusal = SwitchoverClient.RefusalOf(plan);
             if (parsed.GetValue(dryRun))
             {
                 OperationOutput.ShowPlan(plan, json);
@@ -115,7 +115,7 @@ internal static class SwitchoverCommand
                 return ExitCodes.Cancelled;
             }
 
-            await using var cluster = SwitchoverConnection.NeedsCluster(plan) ? ConfigurationOptions.Open(parsed) : null;
+            await using var cluster = SwitchoverClient.NeedsCluster(plan) ? ConfigurationOptions.Open(parsed) : null;
             var report = await switchover.RunAsync(
                 plan, cluster, parsed.GetValue(reason)!, Caller.Name, new StepPrinter(json), progress: null, cancellationToken);
             if (json)
@@ -182,7 +182,7 @@ internal static class SwitchoverCommand
         return command;
     }
 
-    private static Command Simple(string name, string description, Func<SwitchoverConnection, CancellationToken, Task<SwitchoverStatus>> action)
+    private static Command Simple(string name, string description, Func<SwitchoverClient, CancellationToken, Task<SwitchoverStatus>> action)
     {
         var command = new Command(name, description);
         command.SetAction(async (parsed, cancellationToken) =>

@@ -52,7 +52,7 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
     {
         var switchover = Switchover;
         var plan = await switchover.PlanAsync(null, Rollback, cancellationToken);
-        if (SwitchoverConnection.RefusalOf(plan) is { } refusal)
+        if (SwitchoverClient.RefusalOf(plan) is { } refusal)
         {
             throw refusal;
         }
@@ -74,7 +74,7 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
             return;
         }
 
-        var cluster = SwitchoverConnection.NeedsCluster(plan) ? FindCluster() : null;
+        var cluster = SwitchoverClient.NeedsCluster(plan) ? FindCluster() : null;
         if (!Wait)
         {
             var own = _own;

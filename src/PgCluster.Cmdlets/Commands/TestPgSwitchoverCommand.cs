@@ -33,6 +33,6 @@ public sealed class TestPgSwitchoverCommand : SwitchoverOptionsCmdlet
             pipeline.Verbose($"{check.Status}: {check.Name}: {check.Evidence}{(check.Remedy.Length > 0 ? $" -- {check.Remedy}" : "")}");
         }
 
-        await pipeline.WriteAsync(SwitchoverConnection.RefusalOf(plan) is null);
+        await pipeline.WriteAsync(SwitchoverClient.RefusalOf(plan) is null);
     }
 }

@@ -8,7 +8,7 @@ namespace PgCluster.Cmdlets;
 /// <summary>Base of the cmdlets that work on the two databases of a switchover.</summary>
 public abstract class SwitchoverCmdlet : AsyncPgCmdlet
 {
-    private SwitchoverConnection? _switchover;
+    private SwitchoverClient? _switchover;
 
     /// <summary>libpq URI of the database the application came from.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
@@ -26,7 +26,7 @@ public abstract class SwitchoverCmdlet : AsyncPgCmdlet
     public Hashtable? Limit { get; set; }
 
     /// <summary>The switchover of the record at hand.</summary>
-    private protected SwitchoverConnection Switchover => _switchover ??= SwitchoverConnection.Open(SourceUri, TargetUri, Limits());
+    private protected SwitchoverClient Switchover => _switchover ??= SwitchoverClient.Open(SourceUri, TargetUri, Limits());
 
     /// <summary>Does the work for one record.</summary>
     /// <param name="pipeline">Where to write to and ask.</param>
@@ -57,7 +57,7 @@ public abstract class SwitchoverCmdlet : AsyncPgCmdlet
     }
 
     /// <summary>Gives the connection to somebody who closes it.</summary>
-    private protected SwitchoverConnection Detach()
+    private protected SwitchoverClient Detach()
     {
         var open = Switchover;
         _switchover = null;

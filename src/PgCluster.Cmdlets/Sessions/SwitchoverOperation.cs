@@ -14,7 +14,7 @@ public sealed class SwitchoverOperation : IOperationObserver, IProgress<Switchov
     private volatile SwitchoverProgress? _progress;
 
     private SwitchoverOperation(
-        SwitchoverConnection switchover, ClusterConnection? cluster, PgClusterSession? own, OperationPlan plan, string why, string actor)
+        SwitchoverClient switchover, ClusterConnection? cluster, PgClusterSession? own, OperationPlan plan, string why, string actor)
     {
         Plan = plan;
         _run = Task.Run(async () =>
@@ -86,12 +86,12 @@ public sealed class SwitchoverOperation : IOperationObserver, IProgress<Switchov
 
     /// <summary>Begins.</summary>
     /// <param name="switchover">Is closed when it is over.</param>
-    /// <param name="cluster">As of <see cref="SwitchoverConnection.RunAsync"/>; stays open.</param>
+    /// <param name="cluster">As of <see cref="SwitchoverClient.RunAsync"/>; stays open.</param>
     /// <param name="own">A session that was opened for this one run: closed when it is over.</param>
     /// <param name="plan">The plan.</param>
     /// <param name="why">Why, for the history.</param>
     /// <param name="actor">user@host of who asks.</param>
     internal static SwitchoverOperation Start(
-        SwitchoverConnection switchover, ClusterConnection? cluster, PgClusterSession? own, OperationPlan plan, string why, string actor) =>
+        SwitchoverClient switchover, ClusterConnection? cluster, PgClusterSession? own, OperationPlan plan, string why, string actor) =>
         new(switchover, cluster, own, plan, why, actor);
 }

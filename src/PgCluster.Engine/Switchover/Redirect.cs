@@ -61,3 +61,13 @@ public sealed record Redirect(Guid RunId, RedirectState State, string Host, int 
     /// <summary>host:port/database.</summary>
     public override string ToString() => $"{new PrimaryAddress(Host, Port).ToHostAndPort()}/{Database}";
 }
+
+/// <summary>How far the clients' way to another database has come.</summary>
+public enum RedirectState
+{
+    /// <summary>Announced: poolers rehearse it and go on following the primary.</summary>
+    Pending = 0,
+
+    /// <summary>In force: poolers lead to the other database.</summary>
+    Active,
+}

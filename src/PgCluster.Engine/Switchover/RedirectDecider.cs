@@ -30,3 +30,28 @@ public static class RedirectDecider
         };
     }
 }
+
+/// <summary>What the primary's agent does about a redirect that is pending.</summary>
+public enum RedirectAction
+{
+    /// <summary>Nothing: its client goes on with it, or a person has to.</summary>
+    None = 0,
+
+    /// <summary>Put it into force: the source database points away already.</summary>
+    Activate,
+
+    /// <summary>Take it away: the source database stays in charge and nobody works on it any more.</summary>
+    Withdraw,
+}
+
+/// <summary>The pointer in a source database that says whether it is still the one in charge.</summary>
+/// <param name="State">current_state as it is written there.</param>
+/// <param name="RunId">The switchover that wrote it; null when none did.</param>
+public sealed record SourcePointer(string State, Guid? RunId)
+{
+    /// <summary>A switchover copies and follows.</summary>
+    public const string InProgress = "in_progress";
+
+    /// <summary>The other database is in charge; this one refuses.</summary>
+    public const string UseNextDatabase = "use_next_db";
+}

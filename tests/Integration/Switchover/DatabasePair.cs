@@ -1,6 +1,5 @@
 using System.Globalization;
 using Npgsql;
-using PgCluster.Adapters.Switchover;
 using PgCluster.Switchover;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -37,7 +37,7 @@ public sealed class EarlierRunTests(PublishingServers servers)
 
         Assert.Null((await second.DefineAsync(third.Options, Token)).RunId);
         Assert.Equal(1, await TwoDatabases.ScalarAsync<long>(third.Source, "SELECT count(*) FROM t"));
-        await using var wrong = SwitchoverConnection.Open(move.Options.SourceUri, third.Options.TargetUri);
+        await using var wrong = SwitchoverClient.Open(move.Options.SourceUri, third.Options.TargetUri);
         Assert.Contains(move.Options.TargetUri, (await Assert.ThrowsAsync<PgClusterException>(() => wrong.GetStatusAsync(Token))).Message, StringComparison.Ordinal);
     }
 }

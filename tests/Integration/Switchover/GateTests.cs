@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Npgsql;
-using PgCluster.Adapters.Switchover;
 using PgCluster.Engine.Switchover;
 using PgCluster.Switchover;
 using PgCluster.Tests.Integration.Fixtures;

@@ -1,6 +1,6 @@
 using Npgsql;
-using PgCluster.Adapters.Switchover;
 using PgCluster.Engine.Switchover;
+using PgCluster.Switchover;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Switchover;

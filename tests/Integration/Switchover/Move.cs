@@ -64,7 +64,7 @@ internal sealed class Move : IAsyncDisposable
         return move;
     }
 
-    public SwitchoverConnection Open() => SwitchoverConnection.Open(Options.SourceUri, Options.TargetUri, new SwitchoverLimits { HelloWindow = TimeSpan.FromSeconds(0.4) });
+    public SwitchoverClient Open() => SwitchoverClient.Open(Options.SourceUri, Options.TargetUri, new SwitchoverLimits { HelloWindow = TimeSpan.FromSeconds(0.4) });
 
     /// <summary>The checks of the way there or back.</summary>
     public async Task<Dictionary<string, PreflightCheck>> CheckAsync(bool rollback = false)

@@ -2,6 +2,7 @@ using PgCluster.Client;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Switchover;
 using PgCluster.Engine.Topology;
+using PgCluster.Switchover;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -66,8 +67,8 @@ public sealed class MoveInClusterTests(ClusterLab lab) : IClassFixture<ClusterLa
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 
-    private async Task<SwitchoverConnection> OpenAsync(string from, string to) =>
-        SwitchoverConnection.Open(await UriAsync(from), await UriAsync(to), new SwitchoverLimits { HelloWindow = TimeSpan.FromSeconds(0.4) });
+    private async Task<SwitchoverClient> OpenAsync(string from, string to) =>
+        SwitchoverClient.Open(await UriAsync(from), await UriAsync(to), new SwitchoverLimits { HelloWindow = TimeSpan.FromSeconds(0.4) });
 
     /// <summary>By another name than the configuration has for the primary.</summary>
     private async Task<string> UriAsync(string database)

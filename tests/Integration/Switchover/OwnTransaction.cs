@@ -1,5 +1,5 @@
 using Npgsql;
-using PgCluster.Adapters.Switchover;
+using PgCluster.Switchover;
 
 namespace PgCluster.Tests.Integration.Switchover;
 

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
-using PgCluster.Adapters.Switchover;
 using PgCluster.Engine.Switchover;
 using PgCluster.Switchover;
 using PgCluster.Tests.Integration.Fixtures;

@@ -1,5 +1,5 @@
-using PgCluster.Adapters.Switchover;
 using PgCluster.Engine.Switchover;
+using PgCluster.Switchover;
 
 namespace PgCluster.Tests.Integration.Switchover;
 

@@ -128,7 +128,7 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
         Assert.True(seen.Contains($"step {step} Run"), string.Join('\n', seen));
     }
 
-    private static async Task RunAsync(SwitchoverConnection switchover, bool rollback)
+    private static async Task RunAsync(SwitchoverClient switchover, bool rollback)
     {
         OperationReport report = await switchover.RunAsync(await switchover.PlanAsync(null, rollback, Token), null, "test", "test@here", null, null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);

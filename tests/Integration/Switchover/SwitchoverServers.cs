@@ -1,6 +1,6 @@
 using System.Globalization;
 using Npgsql;
-using PgCluster.Adapters.Switchover;
+using PgCluster.Switchover;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Switchover;

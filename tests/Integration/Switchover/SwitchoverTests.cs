@@ -68,7 +68,7 @@ public sealed class SwitchoverTests(PublishingServers servers, ITestOutputHelper
         Assert.Equal(PostgresErrorCodes.ReadOnlySqlTransaction, refused.SqlState);
     }
 
-    private async Task<OperationReport> RunAsync(SwitchoverConnection switchover, bool rollback)
+    private async Task<OperationReport> RunAsync(SwitchoverClient switchover, bool rollback)
     {
         OperationPlan plan = await switchover.PlanAsync(null, rollback, Token);
         OperationReport report = await switchover.RunAsync(plan, null, "test", "test@here", null, null, Token);
@@ -87,6 +87,6 @@ public sealed class SwitchoverTests(PublishingServers servers, ITestOutputHelper
         return ServerProcess.WaitAsync($"{more} more commits", () => Task.FromResult(load.Committed >= goal));
     }
 
-    private static Task SettledAsync(SwitchoverConnection switchover) =>
+    private static Task SettledAsync(SwitchoverClient switchover) =>
         ServerProcess.WaitAsync("the other database to be in step", async () => (await switchover.GetStatusAsync(Token)).Lag == 0);
 }

@@ -19,8 +19,8 @@ static class AssemblyRules
         .. uses.Members.Where(m => ForbiddenMembers.Contains(m) || room.ForbiddenTypes.Contains(m)).Select(m => $"{room.Project} calls {m}"),
     ];
 
-    /// <summary>A package comes along with the room that has it: a message of Adapters is a protobuf type. Not into PowerShell's own load context.</summary>
+    /// <summary>A package comes along with the room that has it: a message of Adapters is a protobuf type. Not into PowerShell's own load context, nor into the rules.</summary>
     static bool MayUse(Room room, string package) =>
         room.Packages.Contains(package) || room.BuildPackages.Contains(package) || room.Frameworks.Contains(package)
-        || (!room.SharesPowerShellsContext && room.Rooms.Any(name => Room.All.Single(r => r.Project == name).Packages.Contains(package)));
+        || (!room.SharesPowerShellsContext && room.Project != "PgCluster.Engine" && room.Rooms.Any(name => Room.All.Single(r => r.Project == name).Packages.Contains(package)));
 }

@@ -27,6 +27,7 @@ public sealed class AssemblyRulesTests
         {
             "PgCluster.Model" => ["PgCluster"],
             "PgCluster.Cmdlets" => ["PgCluster", "PgCluster.Commands"],
+            "PgCluster.Switchover" => ["PgCluster.Engine.Switchover"],
             _ => [],
         };
         Assert.DoesNotContain(uses.Namespaces, n => n.Length > 0 && n != project && !n.StartsWith(project + ".", StringComparison.Ordinal) && !product.Contains(n) && !IsGenerated(n));

@@ -12,6 +12,8 @@ sealed record Room(
     string Project, string Assembly, string[] Rooms, string[] Packages, string[] BuildPackages, string[] Frameworks, string[] ForbiddenTypes)
 {
     const string Model = "PgCluster.Model";
+    const string Core = "PgCluster.Core";
+    const string Switchover = "PgCluster.Switchover";
     const string Engine = "PgCluster.Engine";
     const string Adapters = "PgCluster.Adapters";
     const string Client = "PgCluster.Client";
@@ -24,19 +26,20 @@ sealed record Room(
         "System.IO.File", "System.IO.Directory", "System.IO.FileInfo", "System.IO.DirectoryInfo", "System.IO.FileStream", "System.IO.FileSystemWatcher",
         "System.Diagnostics.Process", "System.Console", "System.Environment.GetEnvironmentVariable", "System.Environment.get_MachineName", "System.Environment.get_UserName",
         "System.Net.Sockets.Socket", "System.Net.Sockets.TcpClient", "System.Net.Sockets.TcpListener", "System.Net.Sockets.UdpClient", "System.Net.Sockets.NetworkStream", "System.Net.Http.", "System.Net.Dns", "System.Net.Security.",
-        "System.Threading.Timer", "System.Random",
+        "System.Threading.Timer", "System.Random", "PgCluster.Core.Postgres.", "PgCluster.Core.Process.",
     ];
 
     public static IReadOnlyList<Room> All { get; } =
     [
         new(Model, Model, [], [], [], [], Outside),
-        new(Engine, Engine, [Model], ["Microsoft.Extensions.Logging.Abstractions"], [], [], Outside),
-        new(Adapters, Adapters, [Model, Engine], ["dotnet-etcd", "Google.Protobuf", "Grpc.Net.Client", "Npgsql", "Tomlyn"], ["Grpc.Tools"], [], ["System.Console"]),
-        new(Client, Client, [Model, Engine, Adapters], [], [], [], ["System.Console"]),
-        new("PgCluster.Switchover", "PgCluster.Switchover", [Model, Engine, Adapters], ["Npgsql"], [], [], ["System.Console"]),
+        new(Core, Core, [Model], ["Npgsql"], [], [], ["System.Console"]),
+        new(Engine, Engine, [Model, Core], ["Microsoft.Extensions.Logging.Abstractions"], [], [], Outside),
+        new(Adapters, Adapters, [Model, Core, Engine], ["dotnet-etcd", "Google.Protobuf", "Grpc.Net.Client", "Npgsql", "Tomlyn"], ["Grpc.Tools"], [], ["System.Console"]),
+        new(Client, Client, [Model, Core, Engine, Adapters, Switchover], [], [], [], ["System.Console"]),
+        new(Switchover, Switchover, [Model, Core], ["Microsoft.Extensions.Logging.Abstractions", "Npgsql"], [], [], ["System.Console"]),
         new(Handoff, Handoff, [], ["Microsoft.Extensions.Logging.Abstractions"], [], [], ["System.Console"]),
-        new(Playground, Playground, [Model, Engine, Adapters, Client], [], [], [], ["System.Console"]),
-        new("PgCluster.Agent", "pgcluster", [Model, Engine, Adapters, Client, Handoff, Playground], ["Grpc.AspNetCore.Server", "Grpc.HealthCheck", "System.CommandLine"], [], ["Microsoft.AspNetCore.App"], []),
+        new(Playground, Playground, [Model, Core, Engine, Adapters, Client], [], [], [], ["System.Console"]),
+        new("PgCluster.Agent", "pgcluster", [Model, Core, Engine, Adapters, Client, Handoff, Playground], ["Grpc.AspNetCore.Server", "Grpc.HealthCheck", "System.CommandLine"], [], ["Microsoft.AspNetCore.App"], []),
         new("PgCluster.Cmdlets", "PgCluster.Cmdlets", [Model, Client, Playground], [], ["PowerShellStandard.Library"], [], ["System.Console"]),
     ];
 

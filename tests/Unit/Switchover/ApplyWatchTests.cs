@@ -1,4 +1,4 @@
-using PgCluster.Adapters.Switchover;
+using PgCluster.Switchover;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Switchover;

@@ -1,5 +1,5 @@
-using PgCluster.Adapters.Switchover;
 using PgCluster.Engine.Switchover;
+using PgCluster.Switchover;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Switchover;

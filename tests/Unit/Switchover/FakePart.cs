@@ -1,4 +1,5 @@
 using PgCluster.Engine.Switchover;
+using PgCluster.Switchover;
 
 namespace PgCluster.Tests.Unit.Switchover;
 

@@ -1,6 +1,6 @@
 using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Switchover;
 using PgCluster.Engine.Switchover;
+using PgCluster.Switchover;
 
 namespace PgCluster.Tests.Unit.Switchover;
 

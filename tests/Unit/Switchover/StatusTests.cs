@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PgCluster.Engine.Switchover;
+using PgCluster.Switchover;
 using static PgCluster.Tests.Unit.Switchover.Messages;
 
 namespace PgCluster.Tests.Unit.Switchover;

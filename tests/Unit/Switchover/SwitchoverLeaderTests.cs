@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Engine.Switchover;
+using PgCluster.Switchover;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Switchover;

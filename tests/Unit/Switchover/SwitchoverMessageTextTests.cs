@@ -1,4 +1,5 @@
 using PgCluster.Engine.Switchover;
+using PgCluster.Switchover;
 using static PgCluster.Tests.Unit.Switchover.Messages;
 
 namespace PgCluster.Tests.Unit.Switchover;

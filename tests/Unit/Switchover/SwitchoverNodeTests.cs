@@ -1,4 +1,5 @@
 using PgCluster.Engine.Switchover;
+using PgCluster.Switchover;
 using PgCluster.Tests.Unit.Support;
 using static PgCluster.Tests.Unit.Switchover.Messages;
 

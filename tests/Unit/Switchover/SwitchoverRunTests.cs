@@ -1,5 +1,6 @@
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Switchover;
+using PgCluster.Switchover;
 
 namespace PgCluster.Tests.Unit.Switchover;
 

@@ -1,6 +1,7 @@
 using FsCheck;
 using FsCheck.Fluent;
 using PgCluster.Engine.Switchover;
+using PgCluster.Switchover;
 using static PgCluster.Tests.Unit.Switchover.Messages;
 using S = PgCluster.SwitchoverState;
 using T = PgCluster.Engine.Switchover.SwitchoverMessageType;

@@ -1,0 +1,45 @@
+namespace PgCluster.Switchover;
+
+// What a database is besides its rows, and what has become of it since a run began.
+internal static partial class SwitchoverPreflight
+{
+    private const string OwnPath = "ALTER FUNCTION … SET search_path on the functions they call";
+
+    /// <summary>Whether a rollback would lose rows of what migrations have made since the flip.</summary>
+    /// <param name="inCharge">The database that is to be left.</param>
+    /// <param name="old">The one that has followed it.</param>
+    /// <param name="followed">Oids of the tables whose changes were kept.</param>
+    public static IReadOnlyList<PreflightCheck> OfWayBack(SwitchoverCatalog inCharge, SwitchoverCatalog old, IReadOnlySet<uint> followed) =>
+    [
+        Some("WayBackTables", CheckStatus.Failed, [.. inCharge.Tables.Where(t => !followed.Contains(t.Oid)).Select(t => $"{t.Name}")],
+            "tables whose changes have not been kept since the flip", "save their rows and drop them, or move the application by a switchover of its own"),
+        Some("WayBackSchema", CheckStatus.Failed, Texts(SchemaComparison.Compare(inCharge, old).Where(d => d is { Refuses: true, Target: "", What: "table" or "column" or "sequence" })),
+            "the database that was left, which is the target now, has no place for these", "make the same change there, or take it back"),
+    ];
+
+    private static IEnumerable<PreflightCheck> DatabaseChecks(SwitchoverFacts facts, SwitchoverOptions options)
+    {
+        var (source, target) = (facts.Source, facts.Target);
+        yield return facts.Resumes && source.Changes is { } changes
+            ? Some("SchemaChanges", changes.NeedsReset ? CheckStatus.Failed : CheckStatus.Warning, changes.Names,
+                "changes of the source's schema since the interrupted run began", changes.Remedy) with { Reason = Reason.SchemaChanged }
+            : Pass("SchemaChanges", "none");
+
+        var brings = SwitchoverPlanner.BringsSettings(options);
+        yield return Some("DatabaseSettings", CheckStatus.Warning,
+            [.. source.Settings.Except(target.Settings).Where(s => !(brings && target.Superuser && s.IsBroughtTo(target.Settings))).Select(s => s.Name)],
+            "settings and rights of the source's database that the target lacks or has otherwise"
+                + (brings && !target.Superuser ? $"; the run sets only those that {target.User} may" : ""),
+            @"set them on the target where the application needs them: \drds and \l+ in psql show them");
+        yield return Some("IndexExpressions", CheckStatus.Failed, [.. source.PathBound.Where(e => e.IsIndex && options.CopySchema).Select(e => e.Text)],
+            "indexes that cannot be built with the empty search_path of pg_restore", OwnPath);
+        yield return Some("MutableChecks", CheckStatus.Warning, source.MutableChecks,
+            "checks whose functions may read other tables, and then refuse rows that are copied before those", "drop them for the switchover, and add them again after it");
+        yield return Some("UnknownEncoding", CheckStatus.Warning, [.. source.Catalog.Tables.Where(t => source.Encoding == "SQL_ASCII" && !t.Binary).Select(t => $"{t.Name}")],
+            "tables of a SQL_ASCII database that have to travel as text, where bytes that are no UTF-8 are refused", "convert such values first, or exclude the tables");
+
+        // A table comes with its type, its TOAST table and that one's index.
+        yield return Some("Locks", CheckStatus.Warning, [.. new[] { source, target }.Where(side => source.Catalog.Tables.Count * 4 > side.MaxLocks).Select(side => side.Address)],
+            Text($"servers that may have no room for the locks of {source.Catalog.Tables.Count} tables in one transaction"), "raise max_locks_per_transaction (needs a restart)");
+    }
+}

@@ -1,0 +1,69 @@
+using System.Collections.Concurrent;
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>Makes the target ready for its first query: a copy brings neither the planner's statistics nor the rows of materialized views.</summary>
+internal static class TargetStatistics
+{
+    private const string Relations = $"""
+        SELECT quote_ident(n.nspname) || '.' || quote_ident(c.relname) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE {CatalogReader.Wanted}
+        """;
+
+    /// <summary>Analyzes what was copied, and fills the views that are filled on the source.</summary>
+    /// <returns>What a report says of it, with what could not be done.</returns>
+    internal static async Task<string> GatherAsync(SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverOptions options, CancellationToken cancellationToken)
+    {
+        // A partitioned table takes its partitions along.
+        var tables = catalog.Parents.Concat(catalog.Tables.Where(t => !t.IsPartition || catalog.Parents.Count == 0).OrderByDescending(t => t.Bytes).Select(t => t.Name)).ToList();
+        var left = new ConcurrentQueue<string>();
+        await Parallel.ForEachAsync(
+            tables, new ParallelOptions { MaxDegreeOfParallelism = options.Jobs, CancellationToken = cancellationToken }, async (table, token) =>
+            {
+                if (await TryAsync(databases.Target, $"ANALYZE {table.Sql}", token).ConfigureAwait(false) is { } why)
+                {
+                    left.Enqueue($"ANALYZE {table} ({why})");
+                }
+            }).ConfigureAwait(false);
+        var analyzed = tables.Count - left.Count;
+
+        var views = await Sql.ListAsync(
+            databases.Source, CatalogReader.WithValues($"{Relations} AND c.relkind = 'm' AND c.relispopulated ORDER BY c.oid", options), cancellationToken).ConfigureAwait(false);
+        var empty = await FillAsync(databases.Target, views, cancellationToken).ConfigureAwait(false);
+        var rest = string.Join(", ", left.Concat(empty.Select(v => $"REFRESH MATERIALIZED VIEW {v.Key} ({v.Value})")));
+        return $"{analyzed} tables analyzed, {views.Count - empty.Count} materialized views filled{(rest.Length > 0 ? $"; still to do: {rest}" : "")}";
+    }
+
+    /// <summary>One view may read another that is not filled yet: those that fail are tried again as long as others succeed.</summary>
+    private static async Task<Dictionary<string, string>> FillAsync(NpgsqlDataSource target, List<string> views, CancellationToken cancellationToken)
+    {
+        var failed = new Dictionary<string, string>();
+        foreach (var view in views)
+        {
+            if (await TryAsync(target, $"REFRESH MATERIALIZED VIEW {view}; ANALYZE {view}", cancellationToken).ConfigureAwait(false) is { } why)
+            {
+                failed[view] = why;
+            }
+        }
+
+        return failed.Count == views.Count ? failed : await FillAsync(target, [.. failed.Keys], cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Why it was not done; null when it was. ANALYZE passes over somebody else's table with a warning.</summary>
+    private static async Task<string?> TryAsync(NpgsqlDataSource target, string sql, CancellationToken cancellationToken)
+    {
+        var connection = await target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        await using var guard = connection.ConfigureAwait(false);
+        string? warning = null;
+        connection.Notice += (_, e) => warning = e.Notice.InvariantSeverity == "WARNING" ? e.Notice.MessageText : warning;
+        try
+        {
+            await Sql.ExecuteAsync(connection, sql, cancellationToken).ConfigureAwait(false);
+            return warning;
+        }
+        catch (PostgresException e) when (e.InvariantSeverity == "ERROR")
+        {
+            return e.MessageText;
+        }
+    }
+}

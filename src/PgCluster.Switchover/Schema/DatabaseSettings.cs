@@ -1,0 +1,87 @@
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>What belongs to a database itself, which pg_dump leaves out: settings, owner, rights, connection limit, comment and security labels.</summary>
+internal static class DatabaseSettings
+{
+    // Name, then the statement in the two parts around the database's name. Some settings are lists that have to be given item by item.
+    // A database that the connecting role owns has no owner that anybody chose. Rights are taken from PUBLIC last.
+    private const string All = """
+        WITH d AS (SELECT *, coalesce(datacl, acldefault('d', datdba)) AS acl FROM pg_database WHERE datname = current_database())
+        SELECT 1, 'the owner', 'ALTER DATABASE', format('OWNER TO %I', pg_get_userbyid(datdba)) FROM d WHERE pg_get_userbyid(datdba) <> current_user
+        UNION ALL
+        SELECT 2, lower(name) || coalesce(' of role ' || rolname, '') || CASE setdatabase WHEN 0 THEN ' on the whole server' ELSE '' END,
+          CASE WHEN setdatabase = 0 THEN '' WHEN setrole = 0 THEN 'ALTER DATABASE' ELSE format('ALTER ROLE %I IN DATABASE', rolname) END,
+          format('SET %I = %s', name, coalesce(
+            (SELECT string_agg(quote_literal(coalesce(replace(m[1], '""', '"'), lower(m[2]))), ', ') FROM regexp_matches(value, '"((?:[^"]|"")*)"|([^", ]+)', 'g') AS m
+              WHERE name IN ('search_path', 'temp_tablespaces', 'session_preload_libraries', 'local_preload_libraries')),
+            quote_literal(value)))
+        FROM d JOIN pg_db_role_setting ON setdatabase IN (d.oid, 0) LEFT JOIN pg_roles r ON r.oid = setrole,
+          unnest(setconfig) AS pair, split_part(pair, '=', 1) AS name, substr(pair, length(name) + 2) AS value
+        UNION ALL
+        SELECT 3, format('%s for %s', privilege_type, coalesce(rolname, 'PUBLIC')), format('GRANT %s ON DATABASE', privilege_type),
+          'TO ' || coalesce(quote_ident(rolname), 'PUBLIC') || CASE WHEN bool_or(is_grantable) THEN ' WITH GRANT OPTION' ELSE '' END
+        FROM d, aclexplode(acl) LEFT JOIN pg_roles r ON r.oid = grantee WHERE coalesce(NOT rolsuper, privilege_type = 'CREATE') GROUP BY privilege_type, rolname
+        UNION ALL
+        SELECT 4, 'the comment', 'COMMENT ON DATABASE', format('IS %L', words) FROM d, shobj_description(d.oid, 'pg_database') AS words WHERE words IS NOT NULL
+        UNION ALL
+        SELECT 4, 'the label of ' || provider, format('SECURITY LABEL FOR %I ON DATABASE', provider), format('IS %L', label)
+        FROM d JOIN pg_shseclabel ON objoid = d.oid AND classoid = 'pg_database'::regclass
+        UNION ALL
+        SELECT 4, 'the connection limit', 'ALTER DATABASE', 'CONNECTION LIMIT ' || datconnlimit FROM d WHERE datconnlimit >= 0
+        UNION ALL
+        SELECT 5, format('no %s for PUBLIC', what), format('REVOKE %s ON DATABASE', what), 'FROM PUBLIC' FROM d, unnest(ARRAY['CONNECT', 'TEMPORARY']) AS what
+        WHERE NOT has_database_privilege('public', d.oid, what)
+        ORDER BY 1, 2
+        """;
+
+    /// <summary>Those of a database, in the order in which they are set.</summary>
+    internal static async Task<List<DatabaseSetting>> ReadAsync(NpgsqlDataSource database, CancellationToken cancellationToken)
+    {
+        var connection = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        await using var guard = connection.ConfigureAwait(false);
+        await SwitchoverSession.BeginReadAsync(connection, snapshot: null, readOnly: true, cancellationToken).ConfigureAwait(false);
+        return await SwitchoverSession.QueryAsync(
+            connection, All, row => new DatabaseSetting(row.GetString(1), row.GetString(2), row.GetString(3)), cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Sets on the target what it lacks. What it refuses is reported, and ends nothing.</summary>
+    internal static async Task<string> BringAsync(SwitchoverDatabases databases, CancellationToken cancellationToken)
+    {
+        var wanted = await ReadAsync(databases.Source, cancellationToken).ConfigureAwait(false);
+        var there = await ReadAsync(databases.Target, cancellationToken).ConfigureAwait(false);
+        var name = await Sql.ScalarAsync(databases.Target, "SELECT quote_ident(current_database())", cancellationToken).ConfigureAwait(false);
+        var refused = new Dictionary<string, string>();
+        foreach (var setting in wanted.Where(s => s.IsBroughtTo(there)))
+        {
+            try
+            {
+                await Sql.ExecuteAsync(databases.Target, $"{setting.Command} {name} {setting.Value}", cancellationToken).ConfigureAwait(false);
+            }
+            catch (PostgresException e)
+            {
+                // The server repeats a value that it finds wrong.
+                refused[setting.Name] = $" ({(e.SqlState == PostgresErrorCodes.InvalidParameterValue ? "its value is not valid there" : e.MessageText)})";
+            }
+        }
+
+        // Checks of the application need its search_path, which only new sessions get. A GRANT that may not be given is no error, so the target is asked.
+        databases.Target.Clear();
+        var left = wanted.Except(await ReadAsync(databases.Target, cancellationToken).ConfigureAwait(false)).Select(s => s.Name + refused.GetValueOrDefault(s.Name)).ToList();
+        return $"{wanted.Count - left.Count} settings and rights are as on the source{(left.Count > 0 ? $"; these are not: {string.Join(", ", left)}" : "")}";
+    }
+}
+
+/// <summary>A setting or right of a database itself.</summary>
+/// <param name="Name">What it is, without its value.</param>
+/// <param name="Command">The statement that sets it, up to the database's name; empty for one that holds on the whole server.</param>
+/// <param name="Value">The rest of that statement. May be a secret.</param>
+internal sealed record DatabaseSetting(string Name, string Command, string Value)
+{
+    /// <summary>Whether a run sets it: what the target has a value of its own for stays.</summary>
+    public bool IsBroughtTo(IEnumerable<DatabaseSetting> target) => Command.Length > 0 && target.All(s => s.Name != Name);
+
+    /// <inheritdoc/>
+    public override string ToString() => Name;
+}

@@ -1,0 +1,112 @@
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>Reads what a schema is made of, and keeps it in the source for the run that goes on after an interruption.</summary>
+internal static class SchemaOutline
+{
+    /// <summary>Holds for a schema n that is moved.</summary>
+    internal const string WantedSchema = """
+        n.nspname NOT IN ('information_schema', 'pgcluster_switchover') AND n.nspname !~ '^pg_' AND (cardinality(@schemas) = 0 OR n.nspname = ANY (@schemas))
+        """;
+
+    private const string Kept = $"{CatalogReader.OwnSchema}.outline";
+
+    // Expressions stay as the catalog has them: printing one locks its table, and would queue behind whoever waits for the fence.
+    // A column's xmin shows ALTER COLUMN … TYPE … USING with the same type, which changes every row past triggers and replication.
+    private const string Objects = $"""
+        WITH schemas AS (SELECT n.oid, n.nspname, n.nspowner, n.nspacl FROM pg_namespace n WHERE {WantedSchema}),
+        relations AS (
+          SELECT c.*, n.nspname || '.' || c.relname AS name, c.relkind IN ('r', 'p') AS is_table FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+          WHERE c.relkind IN ('r', 'p', 'v', 'm', 'S', 'f', 'c') AND {CatalogReader.Wanted})
+        SELECT name, hashtextextended(definition COLLATE "C", 0)::text, shapes_rows FROM (
+          SELECT 'table ' || name, ROW(oid, relpersistence, relpartbound, ARRAY (SELECT inhparent FROM pg_inherits WHERE inhrelid = r.oid ORDER BY 1))::text, true
+            FROM relations r WHERE is_table
+          UNION ALL SELECT 'column ' || name || '.' || attname, ROW(atttypid, atttypmod, CASE WHEN is_table THEN a.xmin END)::text, is_table
+            FROM relations r JOIN pg_attribute a ON attrelid = r.oid AND attnum > 0 AND NOT attisdropped WHERE relkind IN ('r', 'p', 'f', 'c')
+          UNION ALL SELECT 'access to ' || name, ROW(relowner, relacl, relrowsecurity, relforcerowsecurity)::text, false FROM relations
+          UNION ALL SELECT 'sequence ' || name, ROW(seqtypid, seqincrement, seqmin, seqmax, seqcycle)::text, false FROM relations r JOIN pg_sequence ON seqrelid = r.oid
+          UNION ALL SELECT 'index ' || (SELECT x.relname FROM pg_class x WHERE x.oid = indexrelid) || ' of ' || name,
+              regexp_replace(ROW(indkey, indclass, indisunique, indexprs, indpred)::text, ':(location|list_start|list_end) -?[0-9]+', '', 'g'), indisprimary OR indisreplident
+            FROM relations r JOIN pg_index ON indrelid = r.oid AND indisvalid
+          UNION ALL SELECT 'constraint ' || conname || ' of ' || name, ROW(contype, conkey, confrelid, confupdtype, confdeltype, condeferrable, convalidated, conbin)::text, false
+            FROM relations r JOIN pg_constraint ON conrelid = r.oid
+          UNION ALL SELECT 'trigger ' || tgname || ' of ' || name, ROW(tgfoid, tgtype, tgenabled, tgqual)::text, false FROM relations r JOIN pg_trigger ON tgrelid = r.oid
+            WHERE NOT tgisinternal AND tgname <> '{WriteFence.TriggerName}' AND tgname !~ '^{ChangeTracking.RowTrigger}'
+          UNION ALL SELECT CASE rulename WHEN '_RETURN' THEN 'view ' ELSE 'rule ' || rulename || ' of ' END || name, ev_action::text, false
+            FROM relations r JOIN pg_rewrite ON ev_class = r.oid
+          UNION ALL SELECT 'policy ' || polname || ' of ' || name, ROW(polcmd, polroles, polqual, polwithcheck)::text, false FROM relations r JOIN pg_policy ON polrelid = r.oid
+          UNION ALL SELECT 'function ' || nspname || '.' || proname, p::text, false FROM schemas s JOIN pg_proc p ON pronamespace = s.oid
+            WHERE NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_proc'::regclass AND d.objid = p.oid AND d.deptype = 'e')
+          UNION ALL SELECT 'type ' || nspname || '.' || typname, ROW(typnotnull, typdefault, ARRAY (SELECT enumlabel FROM pg_enum WHERE enumtypid = t.oid ORDER BY enumsortorder),
+              ARRAY (SELECT o.oid FROM pg_constraint o WHERE contypid = t.oid ORDER BY 1))::text, false
+            FROM schemas s JOIN pg_type t ON typnamespace = s.oid AND typtype IN ('e', 'd', 'r')
+          UNION ALL SELECT 'schema ' || nspname, ROW(nspowner, nspacl)::text, false FROM schemas
+          UNION ALL SELECT 'extension ' || extname, extversion, false FROM pg_extension
+        ) AS o (name, definition, shapes_rows)
+        """;
+
+    /// <summary>The objects as they are now; in a transaction whose search_path is pg_catalog.</summary>
+    internal static Task<List<SchemaObject>> ReadAsync(NpgsqlConnection connection, SwitchoverOptions options, CancellationToken cancellationToken) =>
+        SwitchoverSession.QueryAsync(connection, CatalogReader.WithValues(Objects, options), Read, cancellationToken);
+
+    /// <summary>What has changed since the database's run last began; null when nothing has, or no run has kept an outline.</summary>
+    internal static async Task<SchemaChanges?> SinceKeptAsync(NpgsqlConnection connection, IReadOnlyList<SchemaObject> now, CancellationToken cancellationToken) =>
+        await Sql.ScalarAsync(connection, $"SELECT 1 WHERE has_table_privilege(to_regclass('{Kept}'), 'SELECT')", cancellationToken).ConfigureAwait(false) is not null
+        && await SwitchoverSession.QueryAsync(
+            connection, $"SELECT name, digest, shapes_rows FROM {Kept} JOIN {CatalogReader.OwnSchema}.state USING (run_id)", Read,
+            cancellationToken).ConfigureAwait(false) is { Count: > 0 } kept
+            ? SchemaChanges.Between(kept, now)
+            : null;
+
+    /// <summary>Keeps it, in place of any other.</summary>
+    internal static Task KeepAsync(NpgsqlConnection connection, Guid run, IReadOnlyList<SchemaObject> outline, CancellationToken cancellationToken) =>
+        SwitchoverSession.QueryAsync(
+            connection,
+            $"""
+            DROP TABLE IF EXISTS {Kept}; CREATE TABLE {Kept} (run_id uuid, name text, digest text, shapes_rows boolean);
+            INSERT INTO {Kept} SELECT @run, * FROM unnest(@names, @digests, @shapes)
+            """,
+            _ => 0, cancellationToken,
+            SwitchoverSession.Parameter("run", run),
+            SwitchoverSession.Parameter("names", outline.Select(o => o.Name).ToArray()),
+            SwitchoverSession.Parameter("digests", outline.Select(o => o.Digest).ToArray()),
+            SwitchoverSession.Parameter("shapes", outline.Select(o => o.ShapesRows).ToArray()));
+
+    private static SchemaObject Read(NpgsqlDataReader row) => new(row.GetString(0), row.GetString(1), row.GetBoolean(2));
+}
+
+/// <summary>An object of a schema, as far as it takes to see that it has changed in its own database.</summary>
+/// <param name="Name">Kind and name.</param>
+/// <param name="Digest">Differs when its definition does.</param>
+/// <param name="ShapesRows">True for a table, column or key: what was copied before its change cannot be gone on with.</param>
+internal sealed record SchemaObject(string Name, string Digest, bool ShapesRows);
+
+/// <summary>What has changed in the source's schema since a run began. Neither engine carries that.</summary>
+/// <param name="Names">Each object with what happened to it.</param>
+/// <param name="NeedsReset">True when the copy has to begin anew.</param>
+internal sealed record SchemaChanges(IReadOnlyList<string> Names, bool NeedsReset)
+{
+    private const int Listed = 8;
+
+    /// <summary>What to do about them.</summary>
+    public string Remedy => NeedsReset
+        ? "Reset-PgSwitchover, and start again while no migration runs"
+        : "make the same change on the target; Start-PgSwitchover then goes on with what was copied";
+
+    /// <summary>Compares two looks at one database; null when they are the same.</summary>
+    public static SchemaChanges? Between(IReadOnlyList<SchemaObject> before, IReadOnlyList<SchemaObject> now)
+    {
+        var (was, are) = (before.Select(o => o.Name).ToHashSet(), now.Select(o => o.Name).ToHashSet());
+
+        // Tables first: a new one brings columns and indexes that would fill the message.
+        var changed = now.Except(before).Concat(before.Except(now)).DistinctBy(o => o.Name)
+            .OrderBy(o => (!o.Name.StartsWith("table ", StringComparison.Ordinal), !o.ShapesRows)).ThenBy(o => o.Name, StringComparer.Ordinal).ToList();
+        return changed.Count == 0 ? null : new(
+            [.. changed.Select(o => $"{o.Name} {(!was.Contains(o.Name) ? "is new" : are.Contains(o.Name) ? "was changed" : "is gone")}")], changed.Exists(o => o.ShapesRows));
+    }
+
+    /// <summary>As the error that ends a run.</summary>
+    public PgClusterException ToError() => new(
+        Reason.SchemaChanged, $"the source's schema changed during the run: {string.Join(", ", Names.Take(Listed))}{(Names.Count > Listed ? " and more" : "")} -- {Remedy}");
+}

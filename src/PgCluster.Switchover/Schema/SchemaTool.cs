@@ -1,0 +1,142 @@
+using System.Globalization;
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>pg_dump and the pg_restore beside it.</summary>
+/// <param name="Dump">Path of pg_dump.</param>
+/// <param name="Major">Its major version: it reads servers up to that.</param>
+internal sealed record SchemaTool(string Dump, int Major)
+{
+    private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);
+
+    /// <summary>Path of pg_restore.</summary>
+    internal string Restore => Path.Combine(Path.GetDirectoryName(Dump)!, "pg_restore");
+
+    /// <summary>The one of this machine that fits servers of these major versions best; null when there is none.</summary>
+    internal static async Task<SchemaTool?> FindAsync(int source, int target, TimeProvider time, CancellationToken cancellationToken)
+    {
+        var tools = new List<SchemaTool>();
+        foreach (var dump in PostgresBinaries.FindClients("pg_dump").TakeWhile(_ => !tools.Exists(t => t.Major == Math.Max(source, target))))
+        {
+            var said = await ProgramRunner.RunAsync(new ProgramCommand(dump, ["--version"]), Budget, time, cancellationToken).ConfigureAwait(false);
+            if (ReadMajor(said.Output) is { } major)
+            {
+                tools.Add(new SchemaTool(dump, major));
+            }
+        }
+
+        var best = SchemaToolRule.Choose(tools.Select(t => t.Major), source, target);
+        return tools.Find(t => t.Major == best);
+    }
+
+    /// <summary>Reads "pg_dump (PostgreSQL) 15.14 (Debian …)"; null when it is something else.</summary>
+    internal static int? ReadMajor(string said)
+    {
+        var digits = said.AsSpan(Math.Max(0, said.IndexOf(')', StringComparison.Ordinal) + 1)).Trim();
+        var end = digits.IndexOfAnyExceptInRange('0', '9');
+        return int.TryParse(end < 0 ? digits : digits[..end], NumberStyles.None, CultureInfo.InvariantCulture, out var major) ? major : null;
+    }
+}
+
+/// <summary>Which pg_dump and pg_restore fit two servers, by major versions. Pure.</summary>
+internal static class SchemaToolRule
+{
+    // From this version on pg_restore begins with SET transaction_timeout, which older servers refuse.
+    private const int TransactionTimeout = 17;
+
+    /// <summary>The best of those installed: one that works, not newer than the target, and nearest to it. Null when none is installed.</summary>
+    public static int? Choose(IEnumerable<int> installed, int source, int target) => installed
+        .OrderBy(tool => (Check(tool, source, target).Status == CheckStatus.Failed, tool > target, Math.Abs(tool - target))).Select(tool => (int?)tool).FirstOrDefault();
+
+    /// <summary>Whether it works.</summary>
+    public static PreflightCheck Check(int? tool, int source, int target)
+    {
+        var against = tool is null ? "pg_dump is not installed here"
+            : tool < source ? $"pg_dump {tool} cannot read PostgreSQL {source}"
+            : tool >= TransactionTimeout && target < TransactionTimeout ? $"pg_restore {tool} cannot write to PostgreSQL {target}"
+            : null;
+        var remedy = source >= TransactionTimeout && target < TransactionTimeout
+            ? "no version fits both servers: bring the schema over yourself, and leave CopySchema out"
+            : $"install the client programs of PostgreSQL {Math.Max(source, target)}, or put them on PATH";
+        return against is null ? new("SchemaTool", CheckStatus.Passed, $"pg_dump {tool}") : new("SchemaTool", CheckStatus.Failed, against, remedy, Reason.MissingProgram);
+    }
+}
+
+/// <summary>A line of what pg_restore --list writes.</summary>
+/// <param name="Line">The whole line.</param>
+/// <param name="Catalog">Oid of the catalog its object is in; 0 when it makes none.</param>
+/// <param name="Oid">Oid of the object in the database the archive was made from.</param>
+/// <param name="Text">Kind, schema, name and owner.</param>
+internal sealed record SchemaEntry(string Line, int Catalog, uint Oid, string Text)
+{
+    /// <summary>True for what only the owner of something that was on the target before, or a member of another role, may set. No row depends on it.</summary>
+    internal bool MayFail => Is("DEFAULT ACL") || Is("COMMENT - EXTENSION") || Is("COMMENT - SCHEMA");
+
+    /// <summary>Whether its text begins with these words.</summary>
+    internal bool Is(string kind) => Text.StartsWith(kind + " ", StringComparison.Ordinal);
+
+    /// <summary>Reads "3214; 2606 16400 CONSTRAINT public t t_pkey owner"; null for a comment or an empty line.</summary>
+    internal static SchemaEntry? TryParse(string line)
+    {
+        var parts = line.Split(' ', 4);
+        return parts.Length == 4 && parts[0].EndsWith(';') && parts[0].Length > 1
+            && int.TryParse(parts[1], NumberStyles.None, CultureInfo.InvariantCulture, out var catalog)
+            && uint.TryParse(parts[2], NumberStyles.None, CultureInfo.InvariantCulture, out var oid)
+            ? new SchemaEntry(line, catalog, oid, parts[3])
+            : null;
+    }
+}
+
+/// <summary>What libpq programs are told by their environment, which only their own user can read, instead of by arguments, which everybody can.</summary>
+internal static class ClientEnvironment
+{
+    /// <summary>Variables that lead to a database. A user or database that the URI leaves out is libpq's to find, as it was the driver's.</summary>
+    internal static IReadOnlyDictionary<string, string?> Of(LibpqUri uri, string? options = null)
+    {
+        var settings = SwitchoverDatabases.SettingsOf(uri);
+        var environment = new Dictionary<string, string?>
+        {
+            ["PGHOST"] = settings.Host,
+            ["PGPORT"] = settings.Port.ToString(CultureInfo.InvariantCulture),
+            ["PGSSLMODE"] = settings.SslMode switch
+            {
+                SslMode.VerifyCA => "verify-ca",
+                SslMode.VerifyFull => "verify-full",
+                var mode => mode.ToString().ToLowerInvariant(),
+            },
+            ["PGGSSENCMODE"] = "disable",
+            ["PGAPPNAME"] = "pgcluster-schema",
+            ["PGCONNECT_TIMEOUT"] = Math.Max(1, (int)(uri.ConnectTimeout ?? TimeSpan.FromSeconds(15)).TotalSeconds).ToString(CultureInfo.InvariantCulture),
+            ["LC_MESSAGES"] = "C",
+
+            // Whoever set these for other connections did not mean this one.
+            ["PGHOSTADDR"] = null,
+            ["PGSERVICE"] = null,
+            ["PGOPTIONS"] = options,
+            ["PGTARGETSESSIONATTRS"] = null,
+            ["PGDATABASE"] = settings.Database,
+        };
+        Add("PGUSER", settings.Username);
+        Add("PGPASSWORD", settings.Password);
+        Add("PGCHANNELBINDING", uri.Binding);
+        Add("PGSSLNEGOTIATION", uri.Negotiation);
+        Add("PGSSLROOTCERT", uri.RootCertificate);
+        Add("PGSSLCERT", settings.SslCertificate);
+        Add("PGSSLKEY", settings.SslKey);
+        return environment;
+
+        void Add(string name, string? value)
+        {
+            if (!string.IsNullOrEmpty(value))
+            {
+                environment[name] = value;
+            }
+        }
+    }
+
+    /// <summary>The database as an argument: pg_restore does not look for it in the environment.</summary>
+    internal static string Database(LibpqUri uri) => uri.Database is { } database
+        ? ConnectionInfo.Empty.With("dbname", database).ToString()
+        : "connect_timeout=15";
+}

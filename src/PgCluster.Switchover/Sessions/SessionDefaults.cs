@@ -1,0 +1,104 @@
+using System.Globalization;
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>
+/// Keeps what was set for applications, by server, database or role, out of the sessions of a switchover. By statements, because PgBouncer refuses options
+/// at the start; and not behind a pooler that shares its backends, where applications would inherit them. Preflight refuses such a pooler.
+/// </summary>
+/// <param name="connectionString">Leads where the sessions lead.</param>
+internal sealed class SessionDefaults(string connectionString)
+{
+    private const string Pid = "SELECT pg_catalog.pg_backend_pid()";
+
+    // A busy pooler may hide once that it shares backends.
+    private const int Rounds = 5;
+
+    // The application's schemas stay on the path, behind the system's: its checks and event triggers run in our sessions. A flip has to be on disk.
+    private const string Adjusted = """
+        SELECT pg_catalog.set_config('search_path', pg_catalog.rtrim(pg_catalog.concat('pg_catalog, ', pg_catalog.current_setting('search_path')), ', '), false);
+        SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'
+        """;
+
+    private static readonly (string Name, string Value, int Since)[] Settings =
+    [
+        ("statement_timeout", "0", 0), ("transaction_timeout", "0", 17), ("lock_timeout", "0", 0), ("idle_in_transaction_session_timeout", "0", 0),
+        ("idle_session_timeout", "0", 14), ("default_transaction_isolation", "read committed", 0), ("default_transaction_deferrable", "off", 0),
+        ("DateStyle", "ISO", 0), ("IntervalStyle", "postgres", 0), ("extra_float_digits", "3", 0), ("standard_conforming_strings", "on", 0),
+        ("array_nulls", "on", 0), ("quote_all_identifiers", "off", 0), ("exit_on_error", "off", 0),
+    ];
+
+    private volatile bool _keepsSessions;
+
+    /// <summary>The settings as options of the start-up packet, for connections that take no statements of ours.</summary>
+    /// <param name="uri">Its own options stay.</param>
+    /// <param name="major">The server's version; 0 for what every version knows.</param>
+    internal static string Options(LibpqUri uri, int major) => string.Join(
+        ' ', Settings.Where(s => s.Since <= major).Select(s => $"-c {s.Name}={s.Value.Replace(" ", "\\ ", StringComparison.Ordinal)}")
+            .Prepend(uri.Options).Append("-c search_path=pg_catalog")).Trim();
+
+    /// <summary>The same for the server behind a data source; behind a pooler only the URI's own.</summary>
+    internal static async Task<string?> OptionsAsync(NpgsqlDataSource database, LibpqUri uri, CancellationToken cancellationToken)
+    {
+        var connection = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        await using var guard = connection.ConfigureAwait(false);
+        return await IsRelayedAsync(connection, cancellationToken).ConfigureAwait(false) ? uri.Options : Options(uri, connection.PostgreSqlVersion.Major);
+    }
+
+    /// <summary>A pooler answers a login with a process id of its own.</summary>
+    internal static async Task<bool> IsRelayedAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
+        await Sql.ScalarAsync(connection, Pid, cancellationToken).ConfigureAwait(false) != connection.ProcessID.ToString(CultureInfo.InvariantCulture);
+
+    /// <summary>A pooler per transaction gives the first connection's idle backend to the second, and then another one to the first.</summary>
+    internal static async Task<bool> ShareBackendsAsync(NpgsqlConnection first, NpgsqlConnection second, CancellationToken cancellationToken)
+    {
+        var before = await Sql.ScalarAsync(first, Pid, cancellationToken).ConfigureAwait(false);
+        for (var round = 0; round < Rounds; round++)
+        {
+            var transaction = await second.BeginTransactionAsync(cancellationToken).ConfigureAwait(false);
+            await using var guard = transaction.ConfigureAwait(false);
+            if (before == await Sql.ScalarAsync(second, Pid, cancellationToken).ConfigureAwait(false)
+                || before != await Sql.ScalarAsync(first, Pid, cancellationToken).ConfigureAwait(false))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Sets them in a session that has just begun.</summary>
+    internal async Task ApplyAsync(NpgsqlConnection connection)
+    {
+        // The driver passes no token: a pooler that is paused must not hold this for ever.
+        using var budget = new CancellationTokenSource(TimeSpan.FromSeconds(connection.ConnectionTimeout), TimeProvider.System);
+        try
+        {
+            if (_keepsSessions || await KeepsSessionsAsync(connection, budget.Token).ConfigureAwait(false))
+            {
+                _keepsSessions = true;
+                var known = Settings.Where(s => s.Since <= connection.PostgreSqlVersion.Major);
+                await Sql.ExecuteAsync(connection, string.Concat(known.Select(s => $"SET {s.Name} = '{s.Value}'; ")) + Adjusted, budget.Token).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException e)
+        {
+            throw new NpgsqlException("it took the login and answers no statement", e);
+        }
+    }
+
+    private async Task<bool> KeepsSessionsAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        if (!await IsRelayedAsync(connection, cancellationToken).ConfigureAwait(false))
+        {
+            return true;
+        }
+
+        var others = SwitchoverDatabases.Builder(connectionString).Build();
+        await using var othersGuard = others.ConfigureAwait(false);
+        var other = await others.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        await using var guard = other.ConfigureAwait(false);
+        return !await ShareBackendsAsync(connection, other, cancellationToken).ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,80 @@
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>Connections to the two databases of a switchover. In a rollback source and target have changed places.</summary>
+internal sealed class SwitchoverDatabases : IAsyncDisposable
+{
+    /// <summary>Opens nothing yet.</summary>
+    /// <param name="sourceUri">libpq URI of the source.</param>
+    /// <param name="targetUri">libpq URI of the target.</param>
+    /// <param name="nameOnSource">application_name of connections to the source.</param>
+    /// <param name="nameOnTarget">application_name of connections to the target.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a URI cannot be read.</exception>
+    public SwitchoverDatabases(string sourceUri, string targetUri, string nameOnSource, string nameOnTarget)
+    {
+        SourceUri = LibpqUri.Parse(sourceUri);
+        TargetUri = LibpqUri.Parse(targetUri);
+        Source = Build(SourceUri, nameOnSource);
+        Target = Build(TargetUri, nameOnTarget);
+    }
+
+    /// <summary>Where the source is.</summary>
+    public LibpqUri SourceUri { get; }
+
+    /// <summary>Where the target is.</summary>
+    public LibpqUri TargetUri { get; }
+
+    /// <summary>Connections to the source. A session setting must not outlive its use: they are pooled.</summary>
+    public NpgsqlDataSource Source { get; }
+
+    /// <summary>Connections to the target.</summary>
+    public NpgsqlDataSource Target { get; }
+
+    /// <summary>Whether both are on one running server. A system identifier does not tell: a copy of a server has the same.</summary>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    public Task<bool> AreOnOneServerAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Comparing the servers", async () =>
+    {
+        const string Server = "SELECT extract(epoch FROM pg_postmaster_start_time()) || ' ' || current_setting('port')";
+        return await Sql.ScalarAsync(Source, Server, cancellationToken).ConfigureAwait(false) == await Sql.ScalarAsync(Target, Server, cancellationToken).ConfigureAwait(false);
+    });
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await Source.DisposeAsync().ConfigureAwait(false);
+        await Target.DisposeAsync().ConfigureAwait(false);
+    }
+
+    /// <summary>Settings with the password that libpq would find: the driver's own reader gives up at lines of the file that libpq passes over.</summary>
+    internal static NpgsqlConnectionStringBuilder SettingsOf(LibpqUri uri)
+    {
+        var settings = uri.ToConnectionString();
+        settings.Password = uri.FindPassword();
+        settings.Passfile = OperatingSystem.IsWindows() ? null : "/dev/null";
+        return settings;
+    }
+
+    /// <summary>Only the system's types are read, and the driver would ask for the others under the application's time limits.</summary>
+    internal static NpgsqlDataSourceBuilder Builder(string connectionString) =>
+        new NpgsqlDataSourceBuilder(connectionString).ConfigureTypeLoading(types => types.EnableTypeLoading(false));
+
+    internal static NpgsqlDataSource Build(LibpqUri uri, string applicationName)
+    {
+        var settings = SettingsOf(uri);
+        settings.ApplicationName = applicationName;
+        settings.Timeout = Math.Max(1, (int)(uri.ConnectTimeout ?? TimeSpan.FromSeconds(15)).TotalSeconds);
+
+        // A copy takes as long as it takes; every statement is bounded by its token.
+        settings.CommandTimeout = 0;
+        settings.TcpKeepAlive = true;
+        settings.MaxPoolSize = 100;
+        settings.ReadBufferSize = 1 << 16;
+        settings.Enlist = false;
+
+        // A reset would bring the application's defaults back.
+        settings.NoResetOnClose = true;
+        return Builder(settings.ConnectionString).UsePhysicalConnectionInitializer(
+            _ => throw new NotSupportedException("sessions of a switchover are opened asynchronously"), new SessionDefaults(settings.ConnectionString).ApplyAsync).Build();
+    }
+}
