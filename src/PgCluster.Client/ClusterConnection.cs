@@ -4,7 +4,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Election;
 using PgCluster.Engine.Events;

@@ -1,9 +1,7 @@
 using System.Collections.Concurrent;
 using System.Globalization;
-using Microsoft.Extensions.Logging.Abstractions;
+using System.Runtime.CompilerServices;
 using Npgsql;
-using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Operations;
 using PgCluster.Engine.Switchover;
 using PgCluster.Engine.Topology;
 using PgCluster.Switchover;
@@ -15,25 +13,18 @@ namespace PgCluster.Client;
 /// </summary>
 public sealed class SwitchoverClient : IAsyncDisposable
 {
-    private static readonly string Version = typeof(SwitchoverClient).Assembly.GetName().Version!.ToString(3);
-
     private readonly ConcurrentDictionary<string, SwitchoverDefinition> _planned = new(StringComparer.Ordinal);
-    private readonly string _sourceUri;
-    private readonly string _targetUri;
     private readonly SwitchoverLimits _limits;
     private readonly TimeProvider _time;
     private readonly Guid _node = Guid.NewGuid();
-    private readonly SwitchoverDatabases _databases;
-    private readonly PostgresMessageLog _log;
+    private readonly Direction _away;
+    private readonly Direction _home;
 
     private SwitchoverClient(string sourceUri, string targetUri, SwitchoverLimits limits, TimeProvider time)
     {
-        _sourceUri = sourceUri;
-        _targetUri = targetUri;
-        _limits = limits;
-        _time = time;
-        _databases = Connect(sourceUri, targetUri);
-        _log = new PostgresMessageLog(_databases.Source, limits);
+        (_limits, _time) = (limits, time);
+        _away = new(sourceUri, targetUri, isHome: false, _node, limits, time);
+        _home = new(targetUri, sourceUri, isHome: true, _node, limits, time);
     }
 
     /// <summary>Opens a switchover. Asks nobody yet.</summary>
@@ -52,17 +43,14 @@ public sealed class SwitchoverClient : IAsyncDisposable
     }
 
     /// <summary>The database the application came from, as host:port/database.</summary>
-    public string Source => _databases.SourceUri.ToString();
+    public string Source => _away.Databases.SourceUri.ToString();
 
     /// <summary>The database it goes to, as host:port/database.</summary>
-    public string Target => _databases.TargetUri.ToString();
+    public string Target => _away.Databases.TargetUri.ToString();
 
     /// <summary>True when <see cref="DefineAsync"/> has been called for the source.</summary>
-    public async Task<bool> IsDefinedAsync(CancellationToken cancellationToken)
-    {
-        var (source, _, _) = await LookAsync(_databases.Source, "source", isNext: false, cancellationToken).ConfigureAwait(false);
-        return SwitchoverDefinition.FromJson(source?.Definition) is not null;
-    }
+    public async Task<bool> IsDefinedAsync(CancellationToken cancellationToken) =>
+        (await _away.ReadSourceAsync(cancellationToken).ConfigureAwait(false))?.Defined is not null;
 
     /// <summary>Prepares both databases and remembers what is to be moved and how. Repeating it changes the options.</summary>
     /// <exception cref="PgClusterException">
@@ -75,28 +63,27 @@ public sealed class SwitchoverClient : IAsyncDisposable
         var definition = new SwitchoverDefinition(Redact(options), SwitchoverEngine.Auto);
 
         // Only whether they are one is asked here: no subscription is tried.
-        var facts = await FactsReader.ReadAsync(
-            WithUris(options) with { Engine = SwitchoverEngine.Changelog }, Tag(ConnectionTag.NodeOnCurrent), _time, cancellationToken).ConfigureAwait(false);
+        var facts = await _away.ReadFactsAsync(options with { Engine = SwitchoverEngine.Changelog }, cancellationToken).ConfigureAwait(false);
         if (facts.SameDatabase)
         {
-            throw new PgClusterException(Reason.PreflightFailed, $"source and target are the same database: {_databases.SourceUri}");
+            throw new PgClusterException(Reason.PreflightFailed, $"source and target are the same database: {Source}");
         }
 
-        await OnAsync(_databases.Source, "source", async source =>
+        await _away.OnSourceAsync(async source =>
         {
             var row = await SwitchoverObjects.ReadAsync(source, cancellationToken).ConfigureAwait(false);
             switch (row?.Pointer)
             {
                 case SwitchoverPointer.UseNextDb:
-                    throw new PgClusterException(Reason.StaleDatabase, $"{_databases.SourceUri} was switched over already: switchover state is use_next_db");
+                    throw new PgClusterException(Reason.StaleDatabase, $"{Source} was switched over already: switchover state is use_next_db");
                 case SwitchoverPointer.InProgress:
-                    throw new PgClusterException(Reason.SwitchoverNotReady, $"a switchover of {_databases.SourceUri} is in progress");
+                    throw new PgClusterException(Reason.SwitchoverNotReady, $"a switchover of {Source} is in progress");
                 default:
                     break;
             }
 
             await SwitchoverObjects.InstallAsync(source, [], cancellationToken).ConfigureAwait(false);
-            if (row is { RunId: { } earlier } && InterruptedIn(row) is null
+            if (row is { RunId: { } earlier } && _away.InterruptedIn(row) is null
                 && (await WayBack.ReadTablesAsync(source, earlier, cancellationToken).ConfigureAwait(false)).Count > 0)
             {
                 throw new PgClusterException(
@@ -105,25 +92,23 @@ public sealed class SwitchoverClient : IAsyncDisposable
                     + $"If its other database is gone, drop the schema {SwitchoverObjects.Schema} here, and the slot and publication whose names end in {earlier:n}");
             }
 
-            if (row is not null && InterruptedIn(row) is { } before)
+            if (row is not null && _away.InterruptedIn(row) is { } before)
             {
                 definition = definition with { Engine = options.Engine == SwitchoverEngine.Auto ? before.Engine : options.Engine, TargetId = before.TargetId };
-                if (definition.GoesOnWith(before) && await LeadsToTargetAsync(before, cancellationToken).ConfigureAwait(false))
+                if (definition.GoesOnWith(before) && await _away.LeadsToTargetAsync(before, cancellationToken).ConfigureAwait(false))
                 {
-                    await SwitchoverObjects.DefineAsync(source, row.RunId, definition.ToJson(), cancellationToken).ConfigureAwait(false);
-                    return;
+                    return await SwitchoverObjects.DefineAsync(source, row.RunId, definition.ToJson(), cancellationToken).ConfigureAwait(false);
                 }
 
                 definition = definition with { Engine = SwitchoverEngine.Auto, TargetId = null };
 
                 // What an interrupted run of other options left behind would be taken for this one's.
-                await AbandonAsync(row, cancellationToken).ConfigureAwait(false);
+                await _away.AbandonAsync(row, cancellationToken).ConfigureAwait(false);
             }
 
-            await SwitchoverObjects.DefineAsync(source, null, definition.ToJson(), cancellationToken).ConfigureAwait(false);
+            return await SwitchoverObjects.DefineAsync(source, null, definition.ToJson(), cancellationToken).ConfigureAwait(false);
         }).ConfigureAwait(false);
-        await OnAsync(_databases.Target, "target", async target => await SwitchoverObjects.InstallAsync(target, [], cancellationToken).ConfigureAwait(false))
-            .ConfigureAwait(false);
+        await _away.OnTargetAsync(target => SwitchoverObjects.InstallAsync(target, [], cancellationToken)).ConfigureAwait(false);
         return await GetStatusAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -140,8 +125,8 @@ public sealed class SwitchoverClient : IAsyncDisposable
         }
 
         var interrupted = await ReadInterruptedAsync(cancellationToken).ConfigureAwait(false);
-        options = WithUris(options ?? (await ReadDefinitionAsync(cancellationToken).ConfigureAwait(false)).Options);
-        var facts = await FactsReader.ReadAsync(options, Tag(ConnectionTag.NodeOnCurrent), _time, cancellationToken).ConfigureAwait(false);
+        options = _away.WithUris(options ?? (await _away.RequireAsync(cancellationToken).ConfigureAwait(false)).Source.Defined?.Options ?? throw _away.NotPrepared());
+        var facts = await _away.ReadFactsAsync(options, cancellationToken).ConfigureAwait(false);
         if (interrupted is not null && options.Engine is SwitchoverEngine.Auto)
         {
             // Its engine could be chosen then; what it has copied is not given up for the other one.
@@ -153,7 +138,7 @@ public sealed class SwitchoverClient : IAsyncDisposable
         var assessment = SwitchoverPreflight.Assess(facts, options);
         return Remember(
             SwitchoverPlanner.Plan(
-                id, _databases.SourceUri.ToString(), _databases.TargetUri.ToString(), options, assessment.Engine, rollback: false, _limits, assessment.Checks),
+                id, Source, Target, options, assessment.Engine, rollback: false, _limits, assessment.Checks),
             new SwitchoverDefinition(options, assessment.Engine));
     }
 
@@ -186,28 +171,31 @@ public sealed class SwitchoverClient : IAsyncDisposable
             throw new PgClusterException(Reason.InvalidArgument, "clients are to be held back by the poolers of a cluster, and no cluster was given");
         }
 
-        var run = await PrepareAsync(definition, cancellationToken).ConfigureAwait(false);
-        await using var runGuard = run.ConfigureAwait(false);
-        var route = cluster is null ? null : await OpenRouteAsync(cluster, definition, run.RunId, actor, cancellationToken).ConfigureAwait(false);
-        await using var routeGuard = (route ?? (IAsyncDisposable)Nothing.Instance).ConfigureAwait(false);
-        var steps = new SwitchoverRun(plan, run.Site, run.Engine, run.Leader, route, progress);
+        var options = definition.Options;
+        var way = options.SourceUri == _away.From ? _away : _home;
+        var (from, to) = await way.RequireAsync(cancellationToken).ConfigureAwait(false);
+        var catalog = await CatalogReader.ReadAsync(way.Databases.Source, options, cancellationToken).ConfigureAwait(false);
+        var links = await way.LinksAsync(from, definition, cancellationToken).ConfigureAwait(false);
+        var site = new SwitchoverSite(way.Databases, catalog, definition with { Options = Redact(options), TargetId = to.DbId }, _limits, links.RunId, _time);
+        await using var siteGuard = site.ConfigureAwait(false);
+        var engine = way.NewEngine(definition.Engine, catalog, options, links, site);
+        await using var engineGuard = engine.ConfigureAwait(false);
+        var leader = way.NewLeader(from, to);
+        await using var leaderGuard = leader.ConfigureAwait(false);
+
+        // The redirect names the database that is not the cluster's own, whichever way the run goes.
+        var (own, other) = (_away.Databases.SourceUri, _away.Databases.TargetUri);
+        var route = cluster?.OpenRoute(
+            new Redirect(links.RunId, RedirectState.Pending, other.Host, other.Port, other.Database ?? other.User ?? "", own.Database ?? own.User ?? ""),
+            actor, way.IsHome, new PrimaryAddress(own.Host, own.Port), await way.Databases.AreOnOneServerAsync(cancellationToken).ConfigureAwait(false));
+        await using var routeGuard = (route ?? (IAsyncDisposable)Stream.Null).ConfigureAwait(false);
+        var steps = new SwitchoverRun(plan, site, engine, leader, route, progress);
         var result = await new OperationRunner(_time, _limits.GuardLockTimeout, observer).RunAsync(steps.Steps(), cancellationToken).ConfigureAwait(false);
-        var report = new OperationReport
+        var report = result.ToReport(plan, why, actor) with
         {
-            Id = plan.Id,
-            Kind = plan.Kind,
-            Cluster = plan.Cluster,
-            Outcome = result.Outcome,
-            OldPrimary = plan.From,
             NewPrimary = steps.IsFlipped ? plan.To : plan.From,
-            Why = why,
-            Actor = actor,
-            StartedAt = result.StartedAt,
-            DurationSeconds = result.Elapsed.TotalSeconds,
             PausedSeconds = WriteStopSeconds(result.Steps),
-            Steps = result.Steps,
-            Error = result.Error is { } error ? error.Message + LeftBehind(result, definition, run.RunId) : null,
-            ErrorReason = result.Error?.Reason,
+            Error = result.Error is { } error ? error.Message + LeftBehind(result, definition, links.RunId) : null,
         };
         if (cluster is not null)
         {
@@ -240,33 +228,29 @@ public sealed class SwitchoverClient : IAsyncDisposable
     /// <exception cref="PgClusterException"><see cref="Reason.SwitchoverNotReady"/>: none was prepared in the source.</exception>
     public async Task<SwitchoverStatus> GetStatusAsync(CancellationToken cancellationToken)
     {
-        var (source, sourceVersion, connections) = await LookAsync(_databases.Source, "source", isNext: false, cancellationToken).ConfigureAwait(false);
-        var (target, targetVersion, others) = await LookAsync(_databases.Target, "target", isNext: true, cancellationToken).ConfigureAwait(false);
-        if (source is null || target is null || SwitchoverDefinition.FromJson(source.Definition) is not { } definition)
-        {
-            throw NotPrepared();
-        }
-
+        var (source, target) = await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
+        var definition = source.Defined ?? throw _away.NotPrepared();
         RefuseOtherTarget(source, target);
+        var (sourceVersion, connections) = await _away.OnSourceAsync(c => LookAsync(c, isNext: false)).ConfigureAwait(false);
+        var (targetVersion, others) = await _away.OnTargetAsync(c => LookAsync(c, isNext: true)).ConfigureAwait(false);
+        var way = Next(source);
 
         // A rollback that runs is agreed on in the target, which is in charge.
-        var goesBack = source.Pointer == SwitchoverPointer.UseNextDb && target.Pointer == SwitchoverPointer.InProgress;
-        var log = goesBack ? new PostgresMessageLog(_databases.Target, _limits) : _log;
-        await using var guard = (goesBack ? log : (IAsyncDisposable)Nothing.Instance).ConfigureAwait(false);
+        var log = (target.Pointer == SwitchoverPointer.InProgress ? way : _away).Log;
         var view = await SwitchoverReplay.ReadAsync(log, cancellationToken).ConfigureAwait(false);
         var (words, progress) = SwitchoverStatusText.Parse(view.LastStatus);
-        var wayBack = await ReadFlowAsync(source, target, definition, cancellationToken).ConfigureAwait(false);
+        var wayBack = await way.ReadLagAsync(source.RunId, definition, cancellationToken).ConfigureAwait(false);
         return new SwitchoverStatus
         {
-            SourceUri = ShownUris.Show(_sourceUri),
-            TargetUri = ShownUris.Show(_targetUri),
+            SourceUri = ShownUris.Show(_away.From),
+            TargetUri = ShownUris.Show(_away.To),
             State = view.State,
             SourcePointer = source.Pointer,
             TargetPointer = target.Pointer,
-            InCharge = (source.Pointer == SwitchoverPointer.UseNextDb ? _databases.TargetUri : _databases.SourceUri).ToString(),
+            InCharge = way.Databases.SourceUri.ToString(),
             RunId = source.RunId,
             Engine = definition.Engine == SwitchoverEngine.Auto ? definition.Options.Engine : definition.Engine,
-            WayBack = wayBack is not null && source.Pointer == SwitchoverPointer.UseNextDb,
+            WayBack = wayBack is not null && source.WasLeft,
             Lag = wayBack,
             Leader = view.IsRunning ? view.Leader : null,
             LastStatus = words,
@@ -277,18 +261,17 @@ public sealed class SwitchoverClient : IAsyncDisposable
             Nodes = StatusAggregator.Aggregate(view, connections.Concat(others).Where(c => !IsOwn(c.ApplicationName)), source.DbId, target.DbId, _time.GetUtcNow()),
             Options = definition.Options,
         };
+
+        async Task<(string, List<ObservedConnection>)> LookAsync(NpgsqlConnection side, bool isNext) =>
+            (side.PostgreSqlVersion.ToString(2), await SwitchoverObjects.ReadConnectionsAsync(side, isNext, cancellationToken).ConfigureAwait(false));
     }
 
     /// <summary>Calls off the run that the nodes have begun, a rollback too. Past the flip it does not listen any more.</summary>
     public async Task StopAsync(string why, CancellationToken cancellationToken)
     {
-        var (source, _) = await RequireAsync(cancellationToken).ConfigureAwait(false);
+        var (source, _) = await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
         var cancel = new SwitchoverMessage(Guid.NewGuid(), _node, SwitchoverMessageType.Cancel, Guid.Empty, SwitchoverMessageText.OfText(why));
-
-        // The nodes talk in the database that is in charge: in a rollback that is the target.
-        var log = source.Pointer == SwitchoverPointer.UseNextDb ? new PostgresMessageLog(_databases.Target, _limits) : _log;
-        await using var guard = (ReferenceEquals(log, _log) ? (IAsyncDisposable)Nothing.Instance : log).ConfigureAwait(false);
-        await log.AppendAsync(cancel, cancellationToken).ConfigureAwait(false);
+        await Next(source).Log.AppendAsync(cancel, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -298,8 +281,8 @@ public sealed class SwitchoverClient : IAsyncDisposable
     /// <exception cref="PgClusterException"><see cref="Reason.StaleDatabase"/>: the pointer is flipped; the way back is a rollback.</exception>
     public async Task ResetAsync(CancellationToken cancellationToken)
     {
-        var (source, target) = await RequireAsync(cancellationToken).ConfigureAwait(false);
-        if (source.Pointer == SwitchoverPointer.UseNextDb || target.Pointer == SwitchoverPointer.UseNextDb)
+        var (source, target) = await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
+        if (source.WasLeft || target.WasLeft)
         {
             // A leader would say hello before it is refused, and the log would no longer say that the switchover is done.
             throw new PgClusterException(
@@ -307,33 +290,30 @@ public sealed class SwitchoverClient : IAsyncDisposable
                 "the application was switched over already: Start-PgSwitchover -Rollback takes the way back, Complete-PgSwitchover ends it");
         }
 
-        var leader = NewLeader(source, target, _databases, _log);
+        var leader = _away.NewLeader(source, target);
         await using (leader.ConfigureAwait(false))
         {
             await leader.ResetAsync(cancellationToken).ConfigureAwait(false);
         }
 
-        await AbandonAsync(source, cancellationToken).ConfigureAwait(false);
-        await OnAsync(
-            _databases.Source, "source", c => SwitchoverObjects.DefineAsync(c, null, source.Definition, cancellationToken)).ConfigureAwait(false);
+        await _away.AbandonAsync(source, cancellationToken).ConfigureAwait(false);
+        await _away.OnSourceAsync(c => SwitchoverObjects.DefineAsync(c, null, source.Definition, cancellationToken)).ConfigureAwait(false);
     }
 
     /// <summary>Ends the way back: nothing flows any more, and the old database stays as it is, refusing writes.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.SwitchoverNotReady"/>: the pointer is not flipped.</exception>
     public async Task<SwitchoverStatus> CompleteAsync(CancellationToken cancellationToken)
     {
-        var (source, target) = await RequireAsync(cancellationToken).ConfigureAwait(false);
+        var (source, target) = await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
         RefuseOtherTarget(source, target);
-        var (old, now) = source.Pointer == SwitchoverPointer.UseNextDb ? (source, _databases) : (target, Swapped());
-        await using var swapped = (ReferenceEquals(now, _databases) ? Nothing.Instance : (IAsyncDisposable)now).ConfigureAwait(false);
-        if (old.Pointer != SwitchoverPointer.UseNextDb || old.RunId is not { } runId || SwitchoverDefinition.FromJson(old.Definition) is not { } definition)
+        var (old, taken) = source.WasLeft ? (source, _away) : (target, _home);
+        if (!old.WasLeft || old.RunId is not { } runId || old.Defined is not { } definition)
         {
             throw new PgClusterException(Reason.SwitchoverNotReady, "there is nothing to complete: neither database was switched away from");
         }
 
-        var options = WithUris(definition.Options);
-        var catalog = await CatalogReader.ReadAsync(now.Source, options, cancellationToken).ConfigureAwait(false);
-        var engine = NewEngine(definition.Engine, now, catalog, options, RunLinks.Of(runId, home: !ReferenceEquals(now, _databases)));
+        var catalog = await CatalogReader.ReadAsync(taken.Databases.Source, definition.Options, cancellationToken).ConfigureAwait(false);
+        var engine = taken.NewEngine(definition.Engine, catalog, definition.Options, RunLinks.Of(runId, taken.IsHome));
         await using var engineGuard = engine.ConfigureAwait(false);
         await engine.AbandonAsync(cancellationToken).ConfigureAwait(false);
         return await GetStatusAsync(cancellationToken).ConfigureAwait(false);
@@ -344,9 +324,9 @@ public sealed class SwitchoverClient : IAsyncDisposable
     /// <param name="cancellationToken">Ends the wait.</param>
     public async Task<IReadOnlyList<SwitchoverLogEntry>> ReadLogAsync(long after, CancellationToken cancellationToken)
     {
-        await RequireAsync(cancellationToken).ConfigureAwait(false);
+        await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
         var entries = new List<SwitchoverLogEntry>();
-        while (await _log.ReadAsync(after, cancellationToken).ConfigureAwait(false) is { Count: > 0 } messages)
+        while (await _away.Log.ReadAsync(after, cancellationToken).ConfigureAwait(false) is { Count: > 0 } messages)
         {
             entries.AddRange(messages.Select(m => m.ToEntry()));
             after = messages[^1].Position;
@@ -358,8 +338,8 @@ public sealed class SwitchoverClient : IAsyncDisposable
     /// <summary>Closes every connection.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _log.DisposeAsync().ConfigureAwait(false);
-        await _databases.DisposeAsync().ConfigureAwait(false);
+        await _home.DisposeAsync().ConfigureAwait(false);
+        await _away.DisposeAsync().ConfigureAwait(false);
     }
 
     private static void Check(string name, string uri)
@@ -389,76 +369,12 @@ public sealed class SwitchoverClient : IAsyncDisposable
         return first is null || last is null ? null : last.StartedSeconds + last.ElapsedSeconds - first.StartedSeconds;
     }
 
-    private PgClusterException NotPrepared() => new(
-        Reason.SwitchoverNotReady, $"no switchover was prepared from {_databases.SourceUri} to {_databases.TargetUri}: New-PgSwitchover does that");
-
-    private static PgClusterException Unreachable(string side, object where, Exception e) => new(
-        e is PostgresException { SqlState: PostgresErrorCodes.InvalidPassword or PostgresErrorCodes.InvalidAuthorizationSpecification or PostgresErrorCodes.InsufficientPrivilege }
-            ? Reason.AccessDenied : Reason.PostgresUnavailable,
-        $"the {side} {where} cannot be used: {e.Message}", e);
-
-    private async Task OnAsync(NpgsqlDataSource database, string side, Func<NpgsqlConnection, Task> action)
-    {
-        try
-        {
-            var connection = await database.OpenConnectionAsync().ConfigureAwait(false);
-            await using var guard = connection.ConfigureAwait(false);
-            await action(connection).ConfigureAwait(false);
-        }
-        catch (Exception e) when (e is NpgsqlException or TimeoutException)
-        {
-            throw Unreachable(side, side == "source" ? _databases.SourceUri : _databases.TargetUri, e);
-        }
-    }
-
-    private async Task<(SwitchoverStateRow? Row, string Version, IReadOnlyList<ObservedConnection> Connections)> LookAsync(
-        NpgsqlDataSource database, string side, bool isNext, CancellationToken cancellationToken)
-    {
-        SwitchoverStateRow? row = null;
-        var version = "";
-        IReadOnlyList<ObservedConnection> connections = [];
-        await OnAsync(database, side, async connection =>
-        {
-            row = await SwitchoverObjects.ReadAsync(connection, cancellationToken).ConfigureAwait(false);
-            version = connection.PostgreSqlVersion.ToString(connection.PostgreSqlVersion.Major >= 10 ? 2 : 3);
-            connections = await SwitchoverObjects.ReadConnectionsAsync(connection, isNext, cancellationToken).ConfigureAwait(false);
-        }).ConfigureAwait(false);
-        return (row, version, connections);
-    }
-
-    private async Task<(SwitchoverStateRow Source, SwitchoverStateRow Target)> RequireAsync(CancellationToken cancellationToken)
-    {
-        var (source, _, _) = await LookAsync(_databases.Source, "source", isNext: false, cancellationToken).ConfigureAwait(false);
-        var (target, _, _) = await LookAsync(_databases.Target, "target", isNext: true, cancellationToken).ConfigureAwait(false);
-        return source is null || target is null ? throw NotPrepared() : (source, target);
-    }
-
-    private async Task<SwitchoverDefinition> ReadDefinitionAsync(CancellationToken cancellationToken)
-    {
-        var (source, _) = await RequireAsync(cancellationToken).ConfigureAwait(false);
-        return SwitchoverDefinition.FromJson(source.Definition) ?? throw NotPrepared();
-    }
-
-    /// <summary>The run that began in the source and has not moved it; null when there is none, or the row is of the run that led there.</summary>
-    private SwitchoverDefinition? InterruptedIn(SwitchoverStateRow? source)
-    {
-        if (source is not { RunId: not null, Pointer: not SwitchoverPointer.UseNextDb }
-            || SwitchoverDefinition.FromJson(source.Definition) is not { Rollback: false, Arrived: false } run)
-        {
-            return null;
-        }
-
-        // Earlier versions wrote the same on both sides: then only the addresses tell.
-        var (from, to, here) = (LibpqUri.Parse(run.Options.SourceUri), LibpqUri.Parse(run.Options.TargetUri), _databases.SourceUri);
-        return run.TargetId is null && to.Database == here.Database && (from.Database != here.Database || to.ToString() == Source) ? null : run;
-    }
-
-    private async Task<bool> LeadsToTargetAsync(SwitchoverDefinition run, CancellationToken cancellationToken) =>
-        (await LookAsync(_databases.Target, "target", isNext: true, cancellationToken).ConfigureAwait(false)).Row is { } target && (run.TargetId ?? target.DbId) == target.DbId;
+    /// <summary>The direction that the next run takes: out of the database that is in charge.</summary>
+    private Direction Next(SwitchoverStateRow source) => source.WasLeft ? _home : _away;
 
     private void RefuseOtherTarget(SwitchoverStateRow source, SwitchoverStateRow target)
     {
-        if (source.Pointer == SwitchoverPointer.UseNextDb && SwitchoverDefinition.FromJson(source.Definition) is { Arrived: false, TargetId: { } id } run && id != target.DbId)
+        if (source.WasLeft && source.Defined is { Arrived: false, TargetId: { } id } run && id != target.DbId)
         {
             throw new PgClusterException(Reason.SwitchoverNotReady, $"{Source} was not switched over to {Target}: give {run.Options.TargetUri} as the target");
         }
@@ -469,8 +385,8 @@ public sealed class SwitchoverClient : IAsyncDisposable
     {
         try
         {
-            var (source, _, _) = await LookAsync(_databases.Source, "source", isNext: false, cancellationToken).ConfigureAwait(false);
-            return InterruptedIn(source) is { } run && await LeadsToTargetAsync(run, cancellationToken).ConfigureAwait(false) ? run : null;
+            var source = await _away.ReadSourceAsync(cancellationToken).ConfigureAwait(false);
+            return _away.InterruptedIn(source) is { } run && await _away.LeadsToTargetAsync(run, cancellationToken).ConfigureAwait(false) ? run : null;
         }
         catch (PgClusterException)
         {
@@ -481,31 +397,29 @@ public sealed class SwitchoverClient : IAsyncDisposable
 
     private async Task<OperationPlan> PlanRollbackAsync(string id, CancellationToken cancellationToken)
     {
-        var (source, target) = await RequireAsync(cancellationToken).ConfigureAwait(false);
-        var back = source.Pointer == SwitchoverPointer.UseNextDb;
-        var (old, now) = back ? (source, target) : (target, source);
-        var (from, to) = back ? (_databases.TargetUri, _databases.SourceUri) : (_databases.SourceUri, _databases.TargetUri);
-        var definition = SwitchoverDefinition.FromJson(old.Definition) ?? SwitchoverDefinition.FromJson(now.Definition) ?? throw NotPrepared();
+        var (source, target) = await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
+        var way = Next(source);
+        var (old, now) = way.IsHome ? (source, target) : (target, source);
+        var (from, to) = (way.Databases.SourceUri, way.Databases.TargetUri);
+        var definition = old.Defined ?? now.Defined ?? throw _away.NotPrepared();
         long? lag = null;
-        if (old.Pointer == SwitchoverPointer.UseNextDb && now.Pointer == SwitchoverPointer.Idle && old.RunId == now.RunId)
+        if (old.WasLeft && now.Pointer == SwitchoverPointer.Idle && old.RunId == now.RunId)
         {
-            lag = await ReadFlowAsync(source, target, definition, cancellationToken).ConfigureAwait(false);
+            lag = await way.ReadLagAsync(source.RunId, definition, cancellationToken).ConfigureAwait(false);
         }
 
         PreflightCheck[] checks =
         [
-            old.Pointer == SwitchoverPointer.UseNextDb
+            old.WasLeft
                 ? new("Switched", CheckStatus.Passed, $"{to} was switched over to {from}")
                 : new("Switched", CheckStatus.Failed, $"neither {from} nor {to} was switched away from", "a rollback is the way back of a switchover that has happened", Reason.SwitchoverNotReady),
             lag is { } behind
                 ? new("WayBack", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{to} is {behind} behind {from} ({definition.Engine})"))
                 : new("WayBack", CheckStatus.Failed, $"nothing flows from {from} to {to}", "the way back ends with Complete-PgSwitchover; move the application by a switchover of its own", Reason.SwitchoverNotReady),
-            .. lag is null ? [] : await WayBack.CheckAsync(_databases, back, definition.Options, now.RunId!.Value, cancellationToken).ConfigureAwait(false),
+            .. lag is null ? [] : await WayBack.CheckAsync(way.Databases, definition.Options, now.RunId!.Value, cancellationToken).ConfigureAwait(false),
         ];
-        var options = definition.Options with
+        var options = way.WithUris(definition.Options) with
         {
-            SourceUri = back ? _targetUri : _sourceUri,
-            TargetUri = back ? _sourceUri : _targetUri,
             SourceUriForTarget = definition.Options.TargetUriForSource,
             TargetUriForSource = definition.Options.SourceUriForTarget,
         };
@@ -520,119 +434,6 @@ public sealed class SwitchoverClient : IAsyncDisposable
         return plan;
     }
 
-    private async Task<RunParts> PrepareAsync(SwitchoverDefinition definition, CancellationToken cancellationToken)
-    {
-        var options = definition.Options;
-        var (source, target) = await RequireAsync(cancellationToken).ConfigureAwait(false);
-        var swapped = options.SourceUri != _sourceUri;
-        var (from, to) = swapped ? (target, source) : (source, target);
-        var databases = swapped ? Connect(options.SourceUri, options.TargetUri) : _databases;
-        var log = swapped ? new PostgresMessageLog(databases.Source, _limits) : _log;
-        var catalog = await CatalogReader.ReadAsync(databases.Source, options, cancellationToken).ConfigureAwait(false);
-        RunLinks links;
-        if (definition.Rollback)
-        {
-            links = RunLinks.Of(from.RunId ?? throw NotPrepared(), home: swapped, flowing: true);
-        }
-        else if (from.RunId is { } interrupted && InterruptedIn(from) is { } before && definition.GoesOnWith(before)
-            && await LeadsToTargetAsync(before, cancellationToken).ConfigureAwait(false))
-        {
-            links = RunLinks.Of(interrupted);
-        }
-        else
-        {
-            await AbandonAsync(from, cancellationToken).ConfigureAwait(false);
-            links = RunLinks.Of(Guid.NewGuid());
-        }
-
-        var site = new SwitchoverSite(databases, catalog, definition with { Options = Redact(options), TargetId = to.DbId }, _limits, links.RunId, _time);
-        return new RunParts(
-            links.RunId,
-            site,
-            NewEngine(definition.Engine, databases, catalog, options, links, site),
-            NewLeader(from, to, databases, log),
-            swapped ? databases : null,
-            swapped ? log : null);
-    }
-
-    private async Task AbandonAsync(SwitchoverStateRow source, CancellationToken cancellationToken)
-    {
-        if (source.RunId is not { } runId || InterruptedIn(source) is not { } definition)
-        {
-            return;
-        }
-
-        var options = WithUris(definition.Options);
-        var catalog = await CatalogReader.ReadAsync(_databases.Source, options, cancellationToken).ConfigureAwait(false);
-        foreach (var kind in (SwitchoverEngine[])[SwitchoverEngine.Logical, SwitchoverEngine.Changelog])
-        {
-            var engine = NewEngine(kind, _databases, catalog, options, RunLinks.Of(runId));
-            await using var engineGuard = engine.ConfigureAwait(false);
-            await engine.AbandonAsync(cancellationToken).ConfigureAwait(false);
-        }
-
-        // The rows of another target are not that run's.
-        if (!await LeadsToTargetAsync(definition, cancellationToken).ConfigureAwait(false))
-        {
-            return;
-        }
-
-        var site = new SwitchoverSite(_databases, catalog, definition, _limits, runId, _time);
-        await using var siteGuard = site.ConfigureAwait(false);
-        await site.ClearTargetAsync(cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <summary>What the database that is not in charge lacks; null when nothing flows to it.</summary>
-    private async Task<long?> ReadFlowAsync(
-        SwitchoverStateRow source, SwitchoverStateRow target, SwitchoverDefinition definition, CancellationToken cancellationToken)
-    {
-        if (definition.Engine == SwitchoverEngine.Auto || source.RunId is not { } runId)
-        {
-            return null;
-        }
-
-        var back = source.Pointer == SwitchoverPointer.UseNextDb;
-        var flipped = back || target.Pointer == SwitchoverPointer.UseNextDb;
-        var databases = back ? Swapped() : _databases;
-        await using var swapped = (back ? databases : (IAsyncDisposable)Nothing.Instance).ConfigureAwait(false);
-        var links = RunLinks.Of(runId, home: back, flowing: flipped);
-        var engine = NewEngine(definition.Engine, databases, new SwitchoverCatalog([], []), WithUris(definition.Options), links);
-        await using var engineGuard = engine.ConfigureAwait(false);
-        try
-        {
-            return await engine.GetLagAsync(cancellationToken).ConfigureAwait(false);
-        }
-        catch (PgClusterException e) when (e.Reason == Reason.PlanStale)
-        {
-            return null;
-        }
-    }
-
-    /// <summary>The redirect names the database that is not the cluster's own, whichever way the run goes.</summary>
-    private async Task<IClientRoute> OpenRouteAsync(
-        ClusterConnection cluster, SwitchoverDefinition definition, Guid runId, string actor, CancellationToken cancellationToken)
-    {
-        var home = definition.Options.SourceUri != _sourceUri;
-        var source = LibpqUri.Parse(definition.Options.SourceUri);
-        var target = LibpqUri.Parse(definition.Options.TargetUri);
-        var (own, other) = home ? (target, source) : (source, target);
-        return cluster.OpenRoute(
-            new Redirect(runId, RedirectState.Pending, other.Host, other.Port, other.Database ?? other.User ?? "", own.Database ?? own.User ?? ""),
-            actor, back: home, new PrimaryAddress(own.Host, own.Port), await _databases.AreOnOneServerAsync(cancellationToken).ConfigureAwait(false));
-    }
-
-    private IDataEngine NewEngine(
-        SwitchoverEngine kind, SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverOptions options, RunLinks links, IFencedSource? fence = null) =>
-        kind == SwitchoverEngine.Changelog
-            ? new ChangelogEngine(databases, options, links.RunId, links.Flowing, fence, _time, NullLogger.Instance)
-            : new LogicalEngine(databases, catalog, options, links, _time, NullLogger.Instance);
-
-    private SwitchoverLeader NewLeader(SwitchoverStateRow from, SwitchoverStateRow to, SwitchoverDatabases databases, PostgresMessageLog log) => new(
-        new SwitchoverNodeOptions { Id = _node, CurrentDbId = from.DbId, NextDbId = to.DbId, Limits = _limits },
-        log, new PostgresSwitchoverControl(databases.Source, _limits), _time, NullLogger<SwitchoverNode>.Instance);
-
-    private SwitchoverOptions WithUris(SwitchoverOptions options) => options with { SourceUri = _sourceUri, TargetUri = _targetUri };
-
     private static SwitchoverOptions Redact(SwitchoverOptions options) => options with
     {
         SourceUri = LibpqUri.Parse(options.SourceUri).ToUri(),
@@ -641,41 +442,23 @@ public sealed class SwitchoverClient : IAsyncDisposable
         TargetUriForSource = options.TargetUriForSource is { } target ? LibpqUri.Parse(target).ToUri() : null,
     };
 
-    private SwitchoverDatabases Connect(string sourceUri, string targetUri) => new(
-        sourceUri, targetUri, Tag(ConnectionTag.NodeOnCurrent), Tag(ConnectionTag.NodeOnNext));
-
-    private string Tag(char type) => new ConnectionTag { Version = Version, Type = type, Id = _node }.Format();
-
-    private SwitchoverDatabases Swapped() => Connect(_targetUri, _sourceUri);
-
     private bool IsOwn(string applicationName) => ConnectionTag.TryParse(applicationName, ConnectionTag.DefaultProduct, out _)?.Id == _node;
+}
 
-    /// <summary>What is the connection's own is not the call's to dispose of.</summary>
-    private sealed class Nothing : IAsyncDisposable
+/// <summary>
+/// A status shows its URIs without passwords, and the next cmdlet of a pipeline connects by them. So what was given is remembered for that very string, for as long as it lives:
+/// an equal text from elsewhere gets no password.
+/// </summary>
+internal static class ShownUris
+{
+    private static readonly ConditionalWeakTable<string, string> _given = [];
+
+    internal static string Show(string given)
     {
-        internal static Nothing Instance { get; } = new();
-
-        public ValueTask DisposeAsync() => ValueTask.CompletedTask;
+        var shown = LibpqUri.Parse(given).ToUri();
+        _given.Add(shown, given);
+        return shown;
     }
 
-    /// <summary>Everything one run needs.</summary>
-    private sealed record RunParts(
-        Guid RunId, SwitchoverSite Site, IDataEngine Engine, SwitchoverLeader Leader, SwitchoverDatabases? OwnDatabases, PostgresMessageLog? OwnLog) : IAsyncDisposable
-    {
-        public async ValueTask DisposeAsync()
-        {
-            await Leader.DisposeAsync().ConfigureAwait(false);
-            await Engine.DisposeAsync().ConfigureAwait(false);
-            await Site.DisposeAsync().ConfigureAwait(false);
-            if (OwnLog is not null)
-            {
-                await OwnLog.DisposeAsync().ConfigureAwait(false);
-            }
-
-            if (OwnDatabases is not null)
-            {
-                await OwnDatabases.DisposeAsync().ConfigureAwait(false);
-            }
-        }
-    }
+    internal static string AsGiven(string uri) => _given.TryGetValue(uri, out var given) ? given : uri;
 }

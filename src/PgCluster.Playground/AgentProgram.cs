@@ -1,6 +1,5 @@
 using System.Globalization;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
 
 namespace PgCluster.Playground;
 

@@ -1,6 +1,3 @@
-using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
-
 namespace PgCluster.Playground;
 
 /// <summary>The programs a playground is made of.</summary>

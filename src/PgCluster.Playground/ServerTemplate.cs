@@ -1,5 +1,4 @@
 using System.Globalization;
-using PgCluster.Adapters.Process;
 
 namespace PgCluster.Playground;
 

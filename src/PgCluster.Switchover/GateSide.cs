@@ -1,11 +1,10 @@
-using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Npgsql;
 
 namespace PgCluster.Switchover;
 
 /// <summary>One of the two databases, as the gate sees it: hands out connections that hold the application's lock, and takes them back.</summary>
-internal sealed class GateSide : IAsyncDisposable
+internal sealed class GateSide(string name, NpgsqlDataSource source, SwitchoverLimits limits, ILogger logger) : IAsyncDisposable
 {
     private const string InFailedTransaction = "25P02";
     private const string UndefinedTable = "42P01";
@@ -13,22 +12,12 @@ internal sealed class GateSide : IAsyncDisposable
     /// <summary>Attempts to catch a pooler at giving one session to two clients: a busy one may hide it once.</summary>
     private const int PoolerRounds = 5;
 
-    private readonly NpgsqlDataSource _source;
-    private readonly string _lock;
-    private readonly ILogger _logger;
+    private readonly string _lock = Invariant($"select pg_advisory_lock_shared({limits.GlobalLock}), pg_backend_pid()");
     private volatile bool _vetted;
     private volatile bool _refused;
 
-    internal GateSide(string name, NpgsqlDataSource source, SwitchoverLimits limits, ILogger logger)
-    {
-        Name = name;
-        _source = source;
-        _logger = logger;
-        _lock = string.Create(CultureInfo.InvariantCulture, $"select pg_advisory_lock_shared({limits.GlobalLock}), pg_backend_pid()");
-    }
-
     /// <summary>current or next.</summary>
-    internal string Name { get; }
+    internal string Name { get; } = name;
 
     /// <summary>Refuses a pooler that does not keep sessions apart; asks once.</summary>
     internal async Task EnsureSessionsAsync(CancellationToken cancellationToken)
@@ -48,7 +37,7 @@ internal sealed class GateSide : IAsyncDisposable
     internal async Task<NpgsqlConnection?> TryTakeAsync(CancellationToken cancellationToken)
     {
         await EnsureSessionsAsync(cancellationToken).ConfigureAwait(false);
-        var connection = await _source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         var taken = false;
         try
         {
@@ -80,7 +69,7 @@ internal sealed class GateSide : IAsyncDisposable
         catch (Exception exception) when (exception is NpgsqlException or InvalidOperationException or TimeoutException)
         {
             // A command still running, or a broken line: after this the connection is closed when it comes back, which ends its session and its locks.
-            GateLog.NotReleased(_logger, Name, exception);
+            GateLog.NotReleased(logger, Name, exception);
             Forget();
         }
         finally
@@ -90,40 +79,38 @@ internal sealed class GateSide : IAsyncDisposable
     }
 
     /// <summary>Closes idle connections, and those in use when they come back.</summary>
-    internal void Forget() => _source.Clear();
+    internal void Forget() => source.Clear();
 
-    public ValueTask DisposeAsync() => _source.DisposeAsync();
+    public ValueTask DisposeAsync() => source.DisposeAsync();
 
     private async Task<SwitchoverPointer> LockAndLookAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
         // Barriers make these two transactions: in one, under repeatable read by default, the second would see what was before the wait for the lock,
         // and write to a database that was left meanwhile.
         var batch = new NpgsqlBatch(connection) { EnableErrorBarriers = true, Timeout = 0 };
-        await using (batch.ConfigureAwait(false))
+        await using var batchGuard = batch.ConfigureAwait(false);
+        batch.BatchCommands.Add(new NpgsqlBatchCommand(_lock));
+        batch.BatchCommands.Add(new NpgsqlBatchCommand($"select current_state, pg_backend_pid() from {SwitchoverObjects.Schema}.state"));
+        try
         {
-            batch.BatchCommands.Add(new NpgsqlBatchCommand(_lock));
-            batch.BatchCommands.Add(new NpgsqlBatchCommand($"select current_state, pg_backend_pid() from {SwitchoverObjects.Schema}.state"));
-            try
+            var reader = await batch.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
+            await using (reader.ConfigureAwait(false))
             {
-                var reader = await batch.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
-                await using (reader.ConfigureAwait(false))
+                await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
+                var locked = reader.GetInt32(1);
+                await reader.NextResultAsync(cancellationToken).ConfigureAwait(false);
+                if (!await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
                 {
-                    await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
-                    var locked = reader.GetInt32(1);
-                    await reader.NextResultAsync(cancellationToken).ConfigureAwait(false);
-                    if (!await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
-                    {
-                        throw NotPrepared(null);
-                    }
-
-                    RefuseUnless(reader.GetInt32(1) == locked);
-                    return SwitchoverSql.ToPointer(reader.GetString(0));
+                    throw NotPrepared(null);
                 }
+
+                RefuseUnless(reader.GetInt32(1) == locked);
+                return SwitchoverSql.ToPointer(reader.GetString(0));
             }
-            catch (PostgresException exception) when (exception.SqlState == UndefinedTable)
-            {
-                throw NotPrepared(exception);
-            }
+        }
+        catch (PostgresException exception) when (exception.SqlState == UndefinedTable)
+        {
+            throw NotPrepared(exception);
         }
     }
 
@@ -144,10 +131,8 @@ internal sealed class GateSide : IAsyncDisposable
     private static async Task ExecuteAsync(NpgsqlConnection connection, string sql)
     {
         var command = new NpgsqlCommand(sql, connection) { CommandTimeout = 5 };
-        await using (command.ConfigureAwait(false))
-        {
-            await command.ExecuteNonQueryAsync(CancellationToken.None).ConfigureAwait(false);
-        }
+        await using var commandGuard = command.ConfigureAwait(false);
+        await command.ExecuteNonQueryAsync(CancellationToken.None).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -156,12 +141,12 @@ internal sealed class GateSide : IAsyncDisposable
     /// </summary>
     private async Task VetAsync(CancellationToken cancellationToken)
     {
-        var first = await _source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var first = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using (first.ConfigureAwait(false))
         {
             if (first.ProcessID != await SessionOfAsync(first, cancellationToken).ConfigureAwait(false))
             {
-                var second = await _source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+                var second = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
                 await using (second.ConfigureAwait(false))
                 {
                     for (var round = 0; round < PoolerRounds; round++)
@@ -185,10 +170,8 @@ internal sealed class GateSide : IAsyncDisposable
     private static async Task<int> SessionOfAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
         var command = new NpgsqlCommand("select pg_backend_pid()", connection);
-        await using (command.ConfigureAwait(false))
-        {
-            return (int)(await command.ExecuteScalarAsync(cancellationToken).ConfigureAwait(false))!;
-        }
+        await using var commandGuard = command.ConfigureAwait(false);
+        return (int)(await command.ExecuteScalarAsync(cancellationToken).ConfigureAwait(false))!;
     }
 
     private void RefuseUnless(bool ok)

@@ -12,13 +12,11 @@ public static class StaleDatabase
     public static async Task EnsureCurrentAsync(NpgsqlDataSource database, CancellationToken cancellationToken)
     {
         var connection = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using (connection.ConfigureAwait(false))
+        await using var connectionGuard = connection.ConfigureAwait(false);
+        var row = await SwitchoverObjects.ReadAsync(connection, cancellationToken).ConfigureAwait(false);
+        if (row is { Pointer: SwitchoverPointer.UseNextDb })
         {
-            var row = await SwitchoverObjects.ReadAsync(connection, cancellationToken).ConfigureAwait(false);
-            if (row is { Pointer: SwitchoverPointer.UseNextDb })
-            {
-                throw new PgClusterException(Reason.StaleDatabase, Message) { Target = connection.Database };
-            }
+            throw new PgClusterException(Reason.StaleDatabase, Message) { Target = connection.Database };
         }
     }
 }

@@ -169,12 +169,10 @@ public sealed class SwitchoverDataSource : DbDataSource
     private static async Task<Guid> DbIdAsync(NpgsqlDataSource source, string name, CancellationToken cancellationToken)
     {
         var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using (connection.ConfigureAwait(false))
-        {
-            var row = await SwitchoverObjects.ReadAsync(connection, cancellationToken).ConfigureAwait(false);
-            return row?.DbId ?? throw new PgClusterException(
-                Reason.InvalidConfiguration, $"The {name} database has no row in {SwitchoverObjects.Schema}.state. Prepare the switchover first.");
-        }
+        await using var connectionGuard = connection.ConfigureAwait(false);
+        var row = await SwitchoverObjects.ReadAsync(connection, cancellationToken).ConfigureAwait(false);
+        return row?.DbId ?? throw new PgClusterException(
+            Reason.InvalidConfiguration, $"The {name} database has no row in {SwitchoverObjects.Schema}.state. Prepare the switchover first.");
     }
 
     private NpgsqlDataSource Build(NpgsqlDataSourceBuilder builder, char type)

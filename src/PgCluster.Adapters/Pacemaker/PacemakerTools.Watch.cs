@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
-using PgCluster.Adapters.Process;
 using OsProcess = System.Diagnostics.Process;
 
 namespace PgCluster.Adapters.Pacemaker;

@@ -1,5 +1,4 @@
 using System.Globalization;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Pooling;
 
 namespace PgCluster.Adapters.PgBouncer;

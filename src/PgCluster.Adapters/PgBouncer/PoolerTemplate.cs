@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Switchover;
 using PgCluster.Engine.Topology;

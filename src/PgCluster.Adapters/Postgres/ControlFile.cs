@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Numerics;
 using System.Runtime.InteropServices;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Adapters.Postgres;

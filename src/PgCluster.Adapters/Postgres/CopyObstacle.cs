@@ -1,5 +1,3 @@
-using PgCluster.Adapters.Process;
-
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Why a node cannot be copied anew by its agent; null for nothing. Asked before anything is stopped.</summary>

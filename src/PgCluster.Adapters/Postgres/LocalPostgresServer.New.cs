@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Membership;
 
 namespace PgCluster.Adapters.Postgres;

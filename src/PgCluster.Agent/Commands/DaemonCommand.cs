@@ -1,7 +1,6 @@
 using System.CommandLine;
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters;
-using PgCluster.Adapters.Process;
 using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Hosting;
 using PgCluster.Engine.Access;

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Failover;
 

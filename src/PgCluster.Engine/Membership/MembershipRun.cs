@@ -2,7 +2,6 @@ using System.Globalization;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Operations;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 

@@ -46,17 +46,7 @@ public sealed record Redirect(Guid RunId, RedirectState State, string Host, int 
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.Redirect);
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
-    public static Redirect? FromJson(string? json)
-    {
-        try
-        {
-            return json is not null && JsonSerializer.Deserialize(json, EngineJson.Default.Redirect) is { IsUsable: true } redirect ? redirect : null;
-        }
-        catch (JsonException)
-        {
-            return null;
-        }
-    }
+    public static Redirect? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.Redirect) is { IsUsable: true } redirect ? redirect : null;
 
     /// <summary>host:port/database.</summary>
     public override string ToString() => $"{new PrimaryAddress(Host, Port).ToHostAndPort()}/{Database}";

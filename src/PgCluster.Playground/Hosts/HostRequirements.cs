@@ -1,5 +1,3 @@
-using PgCluster.Adapters.Process;
-
 namespace PgCluster.Playground.Hosts;
 
 /// <summary>Whether hosts can be made here at all.</summary>

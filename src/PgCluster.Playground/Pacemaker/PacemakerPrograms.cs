@@ -1,5 +1,3 @@
-using PgCluster.Adapters.Postgres;
-using PgCluster.Adapters.Process;
 using PgCluster.Playground.Hosts;
 
 namespace PgCluster.Playground.Pacemaker;

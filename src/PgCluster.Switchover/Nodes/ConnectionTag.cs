@@ -1,5 +1,4 @@
 using System.Buffers.Text;
-using System.Globalization;
 
 namespace PgCluster.Engine.Switchover;
 
@@ -110,7 +109,7 @@ public sealed record ConnectionTag
         if (!Base64Url.IsValid(segments[2], out var length) || length != IdBytes || segments[2].Contains('=', StringComparison.Ordinal)
             || !Base64Url.TryDecodeFromChars(segments[2], id, out _))
         {
-            error = string.Create(CultureInfo.InvariantCulture, $"invalid ID: not {IdBytes} bytes of base64");
+            error = Invariant($"invalid ID: not {IdBytes} bytes of base64");
             return null;
         }
 

@@ -75,33 +75,13 @@ internal static class SwitchoverMessageText
     public static string OfText(string text) => JsonSerializer.Serialize(text, SwitchoverJson.Default.String);
 
     /// <summary>The sentence; null when the data is none.</summary>
-    public static string? ToText(string? data)
-    {
-        try
-        {
-            return data is null ? null : JsonSerializer.Deserialize(data, SwitchoverJson.Default.String);
-        }
-        catch (JsonException)
-        {
-            return null;
-        }
-    }
+    public static string? ToText(string? data) => SwitchoverJson.Read(data, SwitchoverJson.Default.String);
 
     /// <summary>Data of a hello.</summary>
     public static string OfNode(SwitchoverNodeData node) => JsonSerializer.Serialize(node, SwitchoverJson.Default.SwitchoverNodeData);
 
     /// <summary>What a hello says of its node; null when it is malformed.</summary>
-    public static SwitchoverNodeData? ToNode(string? data)
-    {
-        try
-        {
-            return data is null ? null : JsonSerializer.Deserialize(data, SwitchoverJson.Default.SwitchoverNodeData);
-        }
-        catch (JsonException)
-        {
-            return null;
-        }
-    }
+    public static SwitchoverNodeData? ToNode(string? data) => SwitchoverJson.Read(data, SwitchoverJson.Default.SwitchoverNodeData);
 
     private static bool TryGuid(JsonElement root, string name, out Guid value)
     {
@@ -120,21 +100,8 @@ internal static class SwitchoverStatusText
         words + Separator + JsonSerializer.Serialize(progress, SwitchoverJson.Default.SwitchoverProgress);
 
     /// <summary>The words, and the numbers when there are any.</summary>
-    public static (string Words, SwitchoverProgress? Progress) Parse(string text)
-    {
-        var at = text.IndexOf(Separator, StringComparison.Ordinal);
-        if (at < 0)
-        {
-            return (text, null);
-        }
-
-        try
-        {
-            return (text[..at], JsonSerializer.Deserialize(text.AsSpan(at + 1), SwitchoverJson.Default.SwitchoverProgress));
-        }
-        catch (JsonException)
-        {
-            return (text, null);
-        }
-    }
+    public static (string Words, SwitchoverProgress? Progress) Parse(string text) =>
+        text.Split(Separator, 2) is [var words, var json] && SwitchoverJson.Read(json, SwitchoverJson.Default.SwitchoverProgress) is { } progress
+            ? (words, progress)
+            : (text, null);
 }

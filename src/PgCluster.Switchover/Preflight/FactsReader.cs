@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using Npgsql;
@@ -205,7 +204,7 @@ internal static class FactsReader
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return facts with { Problem = DatabaseProblem.Unreachable, ProblemText = Text($"it could not be read within {CatalogBudget.TotalSeconds:0} s") };
+            return facts with { Problem = DatabaseProblem.Unreachable, ProblemText = Invariant($"it could not be read within {CatalogBudget.TotalSeconds:0} s") };
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or SocketException)
         {
@@ -348,14 +347,14 @@ internal static class FactsReader
             var transaction = await holder.BeginTransactionAsync(cancellationToken).ConfigureAwait(false);
             await using var transactionGuard = transaction.ConfigureAwait(false);
             var key = BitConverter.ToInt64(RandomNumberGenerator.GetBytes(8)) & long.MaxValue;
-            await ScalarAsync<object>(holder, Text($"SELECT pg_advisory_xact_lock({key})"), cancellationToken).ConfigureAwait(false);
+            await Sql.ExecuteAsync(holder, Invariant($"SELECT pg_advisory_xact_lock({key})"), cancellationToken).ConfigureAwait(false);
 
             side = facts.Target;
             var connection = await target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
             await using var connectionGuard = connection.ConfigureAwait(false);
-            var same = await ScalarAsync<bool>(
+            var same = await Sql.ScalarAsync<bool>(
                 connection,
-                Text($"""
+                Invariant($"""
                     SELECT EXISTS (SELECT FROM pg_locks l JOIN pg_database d ON d.oid = l.database WHERE d.datname = current_database()
                       AND l.locktype = 'advisory' AND l.objsubid = 1 AND (l.classid::bigint << 32 | l.objid::bigint) = {key})
                     """),
@@ -410,35 +409,11 @@ internal static class FactsReader
     {
         var transaction = await connection.BeginTransactionAsync(cancellationToken).ConfigureAwait(false);
         await using var transactionGuard = transaction.ConfigureAwait(false);
-        await ScalarAsync<object>(
-            connection, Text($"SET LOCAL statement_timeout = '{StatementSeconds}s'; SET LOCAL search_path = pg_catalog; SET LOCAL jit = off"), cancellationToken)
+        await Sql.ExecuteAsync(
+            connection, Invariant($"SET LOCAL statement_timeout = '{StatementSeconds}s'; SET LOCAL search_path = pg_catalog; SET LOCAL jit = off"), cancellationToken)
             .ConfigureAwait(false);
-        var command = new NpgsqlCommand(sql, connection, transaction);
-        await using var commandGuard = command.ConfigureAwait(false);
-        if (options is not null && sql.Contains('@', StringComparison.Ordinal))
-        {
-            CatalogReader.AddParameters(command, options);
-        }
-
-        var list = new List<T>();
-        var reader = await command.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
-        await using var readerGuard = reader.ConfigureAwait(false);
-        while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
-        {
-            list.Add(read(reader));
-        }
-
-        return list;
-    }
-
-    private static async Task<T> ScalarAsync<T>(NpgsqlConnection connection, string sql, CancellationToken cancellationToken)
-    {
-        var command = new NpgsqlCommand(sql, connection);
-        await using var commandGuard = command.ConfigureAwait(false);
-        return (T)(await command.ExecuteScalarAsync(cancellationToken).ConfigureAwait(false))!;
+        return await Sql.QueryAsync(connection, options is null ? sql : CatalogReader.WithValues(sql, options), read, cancellationToken).ConfigureAwait(false);
     }
 
     private static TransactionFacts Transaction(NpgsqlDataReader row) => new(row.GetString(0), row.GetString(1), row.GetString(2), row.GetDouble(3));
-
-    private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 }

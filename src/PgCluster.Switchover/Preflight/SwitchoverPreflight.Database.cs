@@ -40,6 +40,6 @@ internal static partial class SwitchoverPreflight
 
         // A table comes with its type, its TOAST table and that one's index.
         yield return Some("Locks", CheckStatus.Warning, [.. new[] { source, target }.Where(side => source.Catalog.Tables.Count * 4 > side.MaxLocks).Select(side => side.Address)],
-            Text($"servers that may have no room for the locks of {source.Catalog.Tables.Count} tables in one transaction"), "raise max_locks_per_transaction (needs a restart)");
+            Invariant($"servers that may have no room for the locks of {source.Catalog.Tables.Count} tables in one transaction"), "raise max_locks_per_transaction (needs a restart)");
     }
 }

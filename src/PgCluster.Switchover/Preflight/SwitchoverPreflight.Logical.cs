@@ -78,12 +78,12 @@ internal static partial class SwitchoverPreflight
 
         if (side.MaxSlots - side.UsedSlots < slots)
         {
-            missing.Add(Text($"{side.UsedSlots} of {side.MaxSlots} max_replication_slots are used, {slots} more are needed"));
+            missing.Add(Invariant($"{side.UsedSlots} of {side.MaxSlots} max_replication_slots are used, {slots} more are needed"));
         }
 
         if (side.MaxSenders - side.UsedSenders < 1)
         {
-            missing.Add(Text($"{side.UsedSenders} of {side.MaxSenders} max_wal_senders are used"));
+            missing.Add(Invariant($"{side.UsedSenders} of {side.MaxSenders} max_wal_senders are used"));
         }
 
         if (!side.Superuser && !side.Replication)
@@ -97,7 +97,7 @@ internal static partial class SwitchoverPreflight
         }
 
         return Needs(name, side, missing,
-            Text($"wal_level logical, {side.MaxSlots - side.UsedSlots} slots and {side.MaxSenders - side.UsedSenders} WAL senders free"));
+            Invariant($"wal_level logical, {side.MaxSlots - side.UsedSlots} slots and {side.MaxSenders - side.UsedSenders} WAL senders free"));
     }
 
     private static PreflightCheck Subscriber(string name, DatabaseFacts side, DatabaseFacts publisher)
@@ -105,12 +105,12 @@ internal static partial class SwitchoverPreflight
         List<string> missing = [];
         if (side.MaxApplyWorkers < 1 || side.MaxWorkers < 1)
         {
-            missing.Add(Text($"max_logical_replication_workers is {side.MaxApplyWorkers} and max_worker_processes {side.MaxWorkers}"));
+            missing.Add(Invariant($"max_logical_replication_workers is {side.MaxApplyWorkers} and max_worker_processes {side.MaxWorkers}"));
         }
 
         if (side.UsedApplyWorkers > 0 && side.UsedApplyWorkers >= side.MaxApplyWorkers)
         {
-            missing.Add(Text($"subscriptions take all {side.MaxApplyWorkers} max_logical_replication_workers (a switchover has one until it is completed or reset)"));
+            missing.Add(Invariant($"subscriptions take all {side.MaxApplyWorkers} max_logical_replication_workers (a switchover has one until it is completed or reset)"));
         }
 
         // A subscription keeps its place in a replication origin.
@@ -126,7 +126,7 @@ internal static partial class SwitchoverPreflight
                 : $"{side.User} is no superuser, which a subscription needs before PostgreSQL 16");
         }
 
-        return Needs(name, side, missing, Text($"{side.MaxApplyWorkers} apply workers, and {side.User} may subscribe to {publisher.Address}"));
+        return Needs(name, side, missing, Invariant($"{side.MaxApplyWorkers} apply workers, and {side.User} may subscribe to {publisher.Address}"));
     }
 
     private static PreflightCheck Needs(string name, DatabaseFacts side, List<string> missing, string evidence) => missing.Count > 0

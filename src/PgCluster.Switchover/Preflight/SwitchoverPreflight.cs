@@ -62,17 +62,17 @@ internal static partial class SwitchoverPreflight
             ? (SwitchoverEngine.Logical, ["versions, settings and rights allow logical replication"])
             : changelog.Any(c => c.Status == CheckStatus.Failed)
                 ? (SwitchoverEngine.Logical, ["neither engine can be used as things are; logical replication asks for", .. against])
-                : (SwitchoverEngine.Changelog, ["logical replication is not to be had", .. against]);
+                : (SwitchoverEngine.Changelog, ["logical replication is not available", .. against]);
     }
 
     private static PreflightCheck Options(SwitchoverOptions options)
     {
         const string Name = "Options";
         return options.Jobs is < 1 or > 64
-            ? Fail(Name, Text($"Jobs is {options.Jobs}"), "give 1 to 64", Reason.InvalidArgument)
+            ? Fail(Name, Invariant($"Jobs is {options.Jobs}"), "give 1 to 64", Reason.InvalidArgument)
             : options.MaxLag < 0
-                ? Fail(Name, Text($"MaxLag is {options.MaxLag}"), "give 0 or more", Reason.InvalidArgument)
-                : Pass(Name, Text($"{options.Jobs} jobs, at most {options.MaxLag} of lag"));
+                ? Fail(Name, Invariant($"MaxLag is {options.MaxLag}"), "give 0 or more", Reason.InvalidArgument)
+                : Pass(Name, Invariant($"{options.Jobs} jobs, at most {options.MaxLag} of lag"));
     }
 
     private static PreflightCheck Uri(string name, DatabaseFacts side) => side.Problem == DatabaseProblem.Uri
@@ -164,7 +164,7 @@ internal static partial class SwitchoverPreflight
             "correct the names");
         yield return source.Catalog.Tables.Count == 0
             ? Fail("Tables", "no table of the source is to be moved", "correct schemas and exclusions")
-            : Pass("Tables", Text($"{source.Catalog.Tables.Count} tables, {source.Catalog.Sequences.Count} sequences"));
+            : Pass("Tables", Invariant($"{source.Catalog.Tables.Count} tables, {source.Catalog.Sequences.Count} sequences"));
         yield return Some("SourceReadable", CheckStatus.Failed, source.NotReadable, $"objects that {source.User} cannot read",
             "GRANT SELECT on them, or exclude them");
         yield return Some("RowSecurity", CheckStatus.Failed, source.RowSecurity, $"tables of which row security hides rows from {source.User}",
@@ -188,7 +188,7 @@ internal static partial class SwitchoverPreflight
             var there = target.Catalog.Tables.Select(t => t.Name).Concat(target.Catalog.Parents).ToHashSet();
             string[] both = [.. source.Catalog.Tables.Select(t => t.Name).Concat(source.Catalog.Parents).Where(there.Contains).Select(n => $"{n}")];
             yield return facts.Resumes && both.Length > 0
-                ? Pass("TargetSchema", Text($"{both.Length} tables are there from the interrupted run"))
+                ? Pass("TargetSchema", Invariant($"{both.Length} tables are there from the interrupted run"))
                 : Some("TargetSchema", CheckStatus.Failed, both, "tables that are on the target already, so that the schema cannot be brought over",
                     "empty the target's database, or leave CopySchema out");
         }
@@ -202,14 +202,14 @@ internal static partial class SwitchoverPreflight
             var carried = source.Catalog.Tables.Select(t => $"{t.Name}").ToHashSet();
             var filled = target.NotEmpty.Where(carried.Contains).ToArray();
             yield return facts.Resumes && filled.Length > 0
-                ? Pass("TargetEmpty", Text($"{filled.Length} tables hold rows of the interrupted run"))
+                ? Pass("TargetEmpty", Invariant($"{filled.Length} tables hold rows of the interrupted run"))
                 : options.TruncateTarget
                 ? Some("TargetEmpty", CheckStatus.Warning, filled, "tables of the target hold rows, which will be removed", "see that nobody needs them")
                 : Some("TargetEmpty", CheckStatus.Failed, filled, "tables of the target that hold rows", "empty them, or use TruncateTarget");
         }
 
         yield return Warn("DiskSpace",
-            Text($"the tables have {source.Catalog.Tables.Sum(t => t.Bytes) / 1048576.0:0.0} MiB without indexes")
+            Invariant($"the tables have {source.Catalog.Tables.Sum(t => t.Bytes) / 1048576.0:0.0} MiB without indexes")
                 + "; no SQL says what the target's disk has free",
             "see that the target has about twice that, and WAL, free");
     }
@@ -251,7 +251,7 @@ internal static partial class SwitchoverPreflight
                 "install their packages, and CREATE EXTENSION without CopySchema")
             : older.Count > 0
                 ? Some(Name, CheckStatus.Warning, older, "extensions that are older on the target", "ALTER EXTENSION … UPDATE, or install newer packages")
-                : Pass(Name, Text($"{source.Extensions.Count} of the source, none missing or older on the target"));
+                : Pass(Name, Invariant($"{source.Extensions.Count} of the source, none missing or older on the target"));
     }
 
     /// <summary>Numbers in version texts compare as numbers: 1.10 is newer than 1.9.</summary>
@@ -266,7 +266,7 @@ internal static partial class SwitchoverPreflight
     {
         var (source, target) = (facts.Source, facts.Target);
         yield return source.LargeObjects > 0
-            ? Warn("LargeObjects", Text($"{source.LargeObjects}{(source.LargeObjects >= 1_000_000 ? " or more" : "")} large objects are not carried"),
+            ? Warn("LargeObjects", Invariant($"{source.LargeObjects}{(source.LargeObjects >= 1_000_000 ? " or more" : "")} large objects are not carried"),
                 "move them yourself, or do without")
             : Pass("LargeObjects", "none");
         yield return Some("MaterializedViews", CheckStatus.Warning, source.MaterializedViews, "materialized views are filled once, after the copy",
@@ -322,23 +322,23 @@ internal static partial class SwitchoverPreflight
     private static IEnumerable<PreflightCheck> ActivityChecks(SwitchoverFacts facts, SwitchoverOptions options)
     {
         var source = facts.Source;
-        var hidden = source.HiddenSessions > 0 ? Text($"; {source.HiddenSessions} sessions cannot be seen (GRANT pg_read_all_stats)") : "";
+        var hidden = source.HiddenSessions > 0 ? Invariant($"; {source.HiddenSessions} sessions cannot be seen (GRANT pg_read_all_stats)") : "";
         yield return source.LongestTransaction is { } longest && longest.Seconds > LongTransaction.TotalSeconds
             ? Warn("LongestTransaction",
-                Text($"backend {longest.Name} of {longest.User} in {longest.Database} has been in a transaction for {longest.Seconds:0} s")
+                Invariant($"backend {longest.Name} of {longest.User} in {longest.Database} has been in a transaction for {longest.Seconds:0} s")
                     + $"; the run waits for every transaction of the server that is older than it{hidden}",
                 "end it before the run")
             : hidden.Length > 0
                 ? Warn("LongestTransaction", $"none seen over {LongTransaction.TotalSeconds:0} s{hidden}", "let the role see all sessions")
-                : Pass("LongestTransaction", source.LongestTransaction is { } some ? Text($"{some.Seconds:0.0} s") : "none");
+                : Pass("LongestTransaction", source.LongestTransaction is { } some ? Invariant($"{some.Seconds:0.0} s") : "none");
         yield return Some("PreparedTransactions", CheckStatus.Failed,
-            [.. source.Prepared.Select(p => Text($"{p.Name} of {p.User} in {p.Database} ({p.Seconds:0} s)"))],
+            [.. source.Prepared.Select(p => Invariant($"{p.Name} of {p.User} in {p.Database} ({p.Seconds:0} s)"))],
             "prepared transactions, for which the run would wait until somebody ends them", "COMMIT PREPARED or ROLLBACK PREPARED");
         if (options.Stop == SwitchoverStop.Gate)
         {
             yield return Some("Gate", CheckStatus.Failed,
                 [.. source.Sessions.Where(s => !Tag().IsMatch(s.Application))
-                    .Select(s => Text($"{s.Count} of {s.User} as {(s.Application.Length > 0 ? s.Application : "(no name)")}"))],
+                    .Select(s => Invariant($"{s.Count} of {s.User} as {(s.Application.Length > 0 ? s.Application : "(no name)")}"))],
                 "connections to the source without the gate, which would not follow to the target",
                     "close them, give their applications the gate, or stop by pooler or read-only");
         }
@@ -346,10 +346,10 @@ internal static partial class SwitchoverPreflight
 
     private static PreflightCheck Some(string name, CheckStatus status, IReadOnlyList<string> found, string what, string remedy) => found.Count == 0
         ? Pass(name, "none")
-        : new(name, status, Text($"{found.Count}: {List(found)}: {what}"), remedy);
+        : new(name, status, Invariant($"{found.Count}: {List(found)}: {what}"), remedy);
 
     private static string List(IReadOnlyList<string> all) =>
-        string.Join(", ", all.Take(Listed)) + (all.Count > Listed ? Text($" and {all.Count - Listed} more") : "");
+        string.Join(", ", all.Take(Listed)) + (all.Count > Listed ? Invariant($" and {all.Count - Listed} more") : "");
 
     private static IReadOnlyList<string> Texts(IEnumerable<SchemaDifference> differences) => [.. differences.Select(d => d.ToString())];
 
@@ -359,8 +359,6 @@ internal static partial class SwitchoverPreflight
 
     private static PreflightCheck Fail(string name, string evidence, string remedy, Reason reason = Reason.PreflightFailed) =>
         new(name, CheckStatus.Failed, evidence, remedy, reason);
-
-    private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 
     [GeneratedRegex("[0-9]+")]
     private static partial Regex Digits();

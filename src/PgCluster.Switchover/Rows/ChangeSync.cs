@@ -1,4 +1,3 @@
-using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Npgsql;
 
@@ -74,18 +73,18 @@ internal sealed class ChangeSync : IAsyncDisposable
         await (fenced is null
             ? SwitchoverSession.BeginReadAsync(source, snapshot: null, readOnly: false, cancellationToken)
             : SwitchoverSession.PinAsync(source, cancellationToken)).ConfigureAwait(false);
-        var changed = (await SwitchoverSession.QueryAsync(
+        var changed = (await Sql.QueryAsync(
             source, Changed,
             row => (Oid: row.GetFieldValue<uint>(0), Truncate: row.GetInt64(1), Truncated: row.GetBoolean(2), Keys: row.GetInt64(3), Changes: row.GetInt64(4)),
             cancellationToken).ConfigureAwait(false));
         if (changed.Count == 0)
         {
-            await (fenced is null ? SwitchoverSession.ExecuteAsync(source, "ROLLBACK", cancellationToken) : Task.CompletedTask).ConfigureAwait(false);
+            await (fenced is null ? Sql.ExecuteAsync(source, "ROLLBACK", cancellationToken) : Task.CompletedTask).ConfigureAwait(false);
             return 0;
         }
 
         await SwitchoverSession.BeginApplyAsync(_target, durable: true, cancellationToken).ConfigureAwait(false);
-        await SwitchoverSession.ExecuteAsync(_target, WithoutIndexes ? ["SET LOCAL enable_seqscan = on", "SET LOCAL enable_hashjoin = on"] : [], cancellationToken)
+        await Sql.ExecuteAsync(_target, WithoutIndexes ? ["SET LOCAL enable_seqscan = on", "SET LOCAL enable_hashjoin = on"] : [], cancellationToken)
             .ConfigureAwait(false);
         var deletes = new List<string>();
         var inserts = new List<string>();
@@ -103,12 +102,12 @@ internal sealed class ChangeSync : IAsyncDisposable
         }
 
         await TargetTables.TruncateAsync(_target, [.. known.Where(c => c.Truncated).Select(c => _tables[c.Oid].Name)], cancellationToken).ConfigureAwait(false);
-        await SwitchoverSession.ExecuteAsync(_target, [.. deletes, .. inserts, "COMMIT"], cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(_target, [.. deletes, .. inserts, "COMMIT"], cancellationToken).ConfigureAwait(false);
 
         var changes = changed.Sum(c => c.Changes);
         // Deletes exactly what the snapshot shows: ids of transactions that commit later may be lower than those applied.
         var purge = $"DELETE FROM {ChangeTracking.Log}";
-        await SwitchoverSession.ExecuteAsync(
+        await Sql.ExecuteAsync(
             source, fenced is null ? ["SET LOCAL synchronous_commit = off", purge, "COMMIT"] : [purge], cancellationToken).ConfigureAwait(false);
         if (fenced is null && changes >= VacuumFrom)
         {
@@ -127,8 +126,8 @@ internal sealed class ChangeSync : IAsyncDisposable
             try
             {
                 // The session goes back to its pool, where temporary tables would live on.
-                await SwitchoverSession.ExecuteAsync(_target, ["ROLLBACK"], CancellationToken.None).ConfigureAwait(false);
-                await SwitchoverSession.ExecuteAsync(_target, "DISCARD TEMP", CancellationToken.None).ConfigureAwait(false);
+                await Sql.ExecuteAsync(_target, ["ROLLBACK"], CancellationToken.None).ConfigureAwait(false);
+                await Sql.ExecuteAsync(_target, "DISCARD TEMP", CancellationToken.None).ConfigureAwait(false);
             }
             catch (Exception e) when (e is NpgsqlException or InvalidOperationException)
             {
@@ -145,21 +144,21 @@ internal sealed class ChangeSync : IAsyncDisposable
     private static string SameKey(SwitchoverTable table) => string.Join(
         " AND ", table.Key.Select(TableName.Quote).Select((key, i) => $"t.{key} OPERATOR({TableName.Quote(table.KeyOperatorSchemas[i])}.=) k.{key}"));
 
-    private static string Keys(SwitchoverTable table) => string.Create(CultureInfo.InvariantCulture, $"pg_temp.pgcluster_keys_{table.Oid}");
+    private static string Keys(SwitchoverTable table) => Invariant($"pg_temp.pgcluster_keys_{table.Oid}");
 
-    private static string Rows(SwitchoverTable table) => string.Create(CultureInfo.InvariantCulture, $"pg_temp.pgcluster_rows_{table.Oid}");
+    private static string Rows(SwitchoverTable table) => Invariant($"pg_temp.pgcluster_rows_{table.Oid}");
 
     private async Task PrepareAsync(SwitchoverTable table, CancellationToken cancellationToken)
     {
         // Added only when the transaction has ended well: the caller throws this session away otherwise.
         if (!_prepared.Add(table.Oid))
         {
-            await SwitchoverSession.ExecuteAsync(_target, $"TRUNCATE {Keys(table)}, {Rows(table)}", cancellationToken).ConfigureAwait(false);
+            await Sql.ExecuteAsync(_target, $"TRUNCATE {Keys(table)}, {Rows(table)}", cancellationToken).ConfigureAwait(false);
             return;
         }
 
         var keys = string.Join(", ", table.Key.Select(TableName.Quote));
-        await SwitchoverSession.ExecuteAsync(
+        await Sql.ExecuteAsync(
             _target,
             [
                 $"CREATE TEMP TABLE {Keys(table)[8..]} AS SELECT {keys} FROM ONLY {table.Name.Sql} WITH NO DATA",
@@ -172,9 +171,9 @@ internal sealed class ChangeSync : IAsyncDisposable
     {
         var columns = table.Columns.ToDictionary(c => c.Name);
         var keys = string.Join(", ", table.Key.Select(TableName.Quote));
-        var values = string.Join(", ", table.Key.Select((k, i) => string.Create(CultureInfo.InvariantCulture, $"(key[{i + 1}])::{columns[k].Type}")));
-        var log = string.Create(
-            CultureInfo.InvariantCulture, $"FROM {ChangeTracking.Log} WHERE tbl = {table.Oid} AND key IS NOT NULL AND id > {truncate}");
+        var values = string.Join(", ", table.Key.Select((k, i) => Invariant($"(key[{i + 1}])::{columns[k].Type}")));
+        var log = Invariant(
+            $"FROM {ChangeTracking.Log} WHERE tbl = {table.Oid} AND key IS NOT NULL AND id > {truncate}");
         await SwitchoverSession.LetGoAsync(
             source,
             async () =>
@@ -201,7 +200,7 @@ internal sealed class ChangeSync : IAsyncDisposable
     {
         try
         {
-            await SwitchoverSession.ExecuteAsync(_source, $"VACUUM {ChangeTracking.Log}", cancellationToken).ConfigureAwait(false);
+            await Sql.ExecuteAsync(_source, $"VACUUM {ChangeTracking.Log}", cancellationToken).ConfigureAwait(false);
         }
         catch (PostgresException e)
         {

@@ -12,7 +12,7 @@ namespace PgCluster.Switchover;
 /// CREATE TRIGGER waits for every transaction that has written to the table, and every later statement sees the trigger. So once it is there,
 /// what it did not log is committed and in every snapshot taken from then on: there is no need to wait for transactions that are merely old.
 /// </remarks>
-internal sealed class ChangeTracking
+internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider time, ILogger logger)
 {
     /// <summary>Log of changes: tbl is the oid of the table, key the text of its key's columns, NULL for TRUNCATE.</summary>
     internal const string Log = $"{CatalogReader.OwnSchema}.change_log";
@@ -23,13 +23,6 @@ internal sealed class ChangeTracking
 
     // Whoever waits for a lock makes everyone who comes after wait as well: so wait this long only, and come again.
     private const string LockTimeout = "SET LOCAL lock_timeout = '200ms'";
-
-    private const string LockNotAvailable = "55P03";
-    private const string DeadlockDetected = "40P01";
-    private const string DependentObjectsStillExist = "2BP01";
-    private const string UndefinedObject = "42704";
-    private const string UndefinedTable = "42P01";
-    private const string InvalidSchemaName = "3F000";
 
     // A trigger that somebody disabled, even for a moment, is not ENABLE ALWAYS any more: ENABLE TRIGGER makes it an ordinary one.
     private const string Present = """
@@ -60,17 +53,6 @@ internal sealed class ChangeTracking
     private static readonly string[] _plainTypes =
         ["smallint", "integer", "bigint", "uuid", "text", "character varying", "character", "numeric", "boolean", "oid", "name"];
 
-    private readonly NpgsqlDataSource _database;
-    private readonly TimeProvider _time;
-    private readonly ILogger _logger;
-
-    internal ChangeTracking(NpgsqlDataSource database, TimeProvider time, ILogger logger)
-    {
-        _database = database;
-        _time = time;
-        _logger = logger;
-    }
-
     /// <summary>Sees to it that every table is tracked for this run; what another run left is removed before.</summary>
     /// <param name="run">The run.</param>
     /// <param name="tables">Tables as this database has them, each with a key.</param>
@@ -80,14 +62,14 @@ internal sealed class ChangeTracking
     internal async Task<int> InstallAsync(
         Guid run, IReadOnlyList<SwitchoverTable> tables, Func<IReadOnlyList<SwitchoverTable>, Task> before, CancellationToken cancellationToken)
     {
-        var connection = await _database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var connection = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
         if (await OwnerAsync(connection, cancellationToken).ConfigureAwait(false) is { } owner && owner != run)
         {
             await RemoveAsync(connection, cancellationToken).ConfigureAwait(false);
         }
 
-        await SwitchoverSession.ExecuteAsync(
+        await Sql.ExecuteAsync(
             connection,
             [
                 $"CREATE SCHEMA IF NOT EXISTS {CatalogReader.OwnSchema}",
@@ -117,7 +99,7 @@ internal sealed class ChangeTracking
     /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: there is none.</exception>
     internal async Task AdoptAsync(Guid run, IReadOnlyList<SwitchoverTable> tables, CancellationToken cancellationToken)
     {
-        var connection = await _database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var connection = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
         if (await OwnerAsync(connection, cancellationToken).ConfigureAwait(false) is null)
         {
@@ -127,7 +109,7 @@ internal sealed class ChangeTracking
         }
 
         await VerifyAsync(connection, tables, cancellationToken).ConfigureAwait(false);
-        await SwitchoverSession.ExecuteAsync(connection, $"UPDATE {Run} SET run_id = '{run}'", cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, $"UPDATE {Run} SET run_id = '{run}'", cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Fails when a table is not tracked any more.</summary>
@@ -145,17 +127,12 @@ internal sealed class ChangeTracking
     }
 
     /// <summary>Forgets what was logged until now.</summary>
-    internal async Task ClearAsync(CancellationToken cancellationToken)
-    {
-        var connection = await _database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using var guard = connection.ConfigureAwait(false);
-        await SwitchoverSession.ExecuteAsync(connection, $"DELETE FROM {Log}", cancellationToken).ConfigureAwait(false);
-    }
+    internal Task ClearAsync(CancellationToken cancellationToken) => Sql.ExecuteAsync(database, $"DELETE FROM {Log}", cancellationToken);
 
     /// <summary>Removes whatever any run has made here; does nothing when there is nothing.</summary>
     internal async Task RemoveAsync(CancellationToken cancellationToken)
     {
-        var connection = await _database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var connection = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
         await RemoveAsync(connection, cancellationToken).ConfigureAwait(false);
         await DropSchemaAsync(connection, cancellationToken).ConfigureAwait(false);
@@ -166,7 +143,7 @@ internal sealed class ChangeTracking
     /// </summary>
     internal static async Task DropSchemaAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
-        var empty = await SwitchoverSession.ScalarAsync<bool>(
+        var empty = await Sql.ScalarAsync<bool>(
             connection,
             $"""
             SELECT EXISTS (SELECT FROM pg_namespace WHERE nspname = '{CatalogReader.OwnSchema}')
@@ -176,7 +153,7 @@ internal sealed class ChangeTracking
             cancellationToken).ConfigureAwait(false);
         if (empty)
         {
-            await SwitchoverSession.ExecuteAsync(connection, $"DROP SCHEMA IF EXISTS {CatalogReader.OwnSchema}", cancellationToken).ConfigureAwait(false);
+            await Sql.ExecuteAsync(connection, $"DROP SCHEMA IF EXISTS {CatalogReader.OwnSchema}", cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -184,10 +161,10 @@ internal sealed class ChangeTracking
     {
         try
         {
-            return (await SwitchoverSession.QueryAsync(connection, $"SELECT run_id FROM {Run}", row => row.GetGuid(0), cancellationToken).ConfigureAwait(false))
+            return (await Sql.QueryAsync(connection, $"SELECT run_id FROM {Run}", row => row.GetGuid(0), cancellationToken).ConfigureAwait(false))
                 .Select(r => (Guid?)r).FirstOrDefault();
         }
-        catch (PostgresException e) when (e.SqlState is UndefinedTable or InvalidSchemaName)
+        catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.UndefinedTable or PostgresErrorCodes.InvalidSchemaName)
         {
             return null;
         }
@@ -196,13 +173,13 @@ internal sealed class ChangeTracking
     private static async Task<List<SwitchoverTable>> MissingAsync(
         NpgsqlConnection connection, IReadOnlyList<SwitchoverTable> tables, CancellationToken cancellationToken)
     {
-        var present = (await SwitchoverSession.QueryAsync(connection, Present, row => row.GetFieldValue<uint>(0), cancellationToken).ConfigureAwait(false))
+        var present = (await Sql.QueryAsync(connection, Present, row => row.GetFieldValue<uint>(0), cancellationToken).ConfigureAwait(false))
             .ToHashSet();
         return [.. tables.Where(t => !present.Contains(t.Oid))];
     }
 
     private static Task<List<TableName>> TrackedAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
-        SwitchoverSession.QueryAsync(connection, Tracked, row => new TableName(row.GetString(0), row.GetString(1)), cancellationToken);
+        Sql.QueryAsync(connection, Tracked, row => new TableName(row.GetString(0), row.GetString(1)), cancellationToken);
 
     private static string[] Drop(TableName table) =>
         [$"DROP TRIGGER IF EXISTS {RowTrigger} ON {table.Sql}", $"DROP TRIGGER IF EXISTS {TruncateTrigger} ON {table.Sql}"];
@@ -253,7 +230,7 @@ internal sealed class ChangeTracking
             await LockedAsync(connection, table, Drop(table), cancellationToken).ConfigureAwait(false);
         }
 
-        var functions = await SwitchoverSession.QueryAsync(
+        var functions = await Sql.QueryAsync(
             connection,
             """
             SELECT p.oid::regprocedure::text FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace
@@ -262,42 +239,42 @@ internal sealed class ChangeTracking
             row => row.GetString(0), cancellationToken).ConfigureAwait(false);
 
         // The run's name last: as long as it is there, somebody knows that there is something to remove.
-        await SwitchoverSession.ExecuteAsync(
+        await Sql.ExecuteAsync(
             connection,
             [.. functions.Select(f => $"DROP FUNCTION IF EXISTS {f}"), $"DROP TABLE IF EXISTS {Log}", $"DROP TABLE IF EXISTS {Run}"],
             cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Runs statements in a transaction that locks a table, again and again until the lock is to be had without waiting long.</summary>
+    /// <summary>Runs statements in a transaction that locks a table, again and again until the lock is available without waiting long.</summary>
     private async Task LockedAsync(NpgsqlConnection connection, TableName table, string[] statements, CancellationToken cancellationToken)
     {
         while (true)
         {
             try
             {
-                await SwitchoverSession.ExecuteAsync(
+                await Sql.ExecuteAsync(
                     connection,
                     ["BEGIN", LockTimeout, "SET LOCAL statement_timeout = 0",
                         $"LOCK TABLE ONLY {table.Sql} IN SHARE ROW EXCLUSIVE MODE", .. statements, "COMMIT"],
                     cancellationToken).ConfigureAwait(false);
                 return;
             }
-            catch (PostgresException e) when (e.SqlState is LockNotAvailable or DeadlockDetected)
+            catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.LockNotAvailable or PostgresErrorCodes.DeadlockDetected)
             {
-                await SwitchoverSession.ExecuteAsync(connection, "ROLLBACK", cancellationToken).ConfigureAwait(false);
+                await Sql.ExecuteAsync(connection, "ROLLBACK", cancellationToken).ConfigureAwait(false);
             }
-            catch (PostgresException e) when (e.SqlState is UndefinedTable or UndefinedObject)
+            catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.UndefinedTable or PostgresErrorCodes.UndefinedObject)
             {
                 // Dropped meanwhile, and its triggers with it. One that has to be tracked is found missing later.
-                await SwitchoverSession.ExecuteAsync(connection, "ROLLBACK", cancellationToken).ConfigureAwait(false);
+                await Sql.ExecuteAsync(connection, "ROLLBACK", cancellationToken).ConfigureAwait(false);
                 return;
             }
 
-            var sessions = await SwitchoverSession.QueryAsync(
+            var sessions = await Sql.QueryAsync(
                 connection, Blockers.Replace("{0}", $"to_regclass({TableName.Literal(table.Sql)})", StringComparison.Ordinal), row => row.GetString(0),
                 cancellationToken).ConfigureAwait(false);
-            SwitchoverDataLog.LockBusy(_logger, table.ToString(), sessions.FirstOrDefault() ?? "");
-            await Task.Delay(_retryAfter, _time, cancellationToken).ConfigureAwait(false);
+            SwitchoverDataLog.LockBusy(logger, table.ToString(), sessions.FirstOrDefault() ?? "");
+            await Task.Delay(_retryAfter, time, cancellationToken).ConfigureAwait(false);
         }
     }
 }

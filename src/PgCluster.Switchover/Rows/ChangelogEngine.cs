@@ -1,4 +1,3 @@
-using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Npgsql;
 
@@ -8,77 +7,58 @@ namespace PgCluster.Switchover;
 /// Carries rows with triggers that log the keys of changed rows, and syncs that bring those rows over. Needs no logical replication: its role owns the source's
 /// tables and may create a schema there, and may set session_replication_role on the target.
 /// </summary>
-internal sealed class ChangelogEngine : IDataEngine
+/// <param name="databases">Source and target; for a way back they have changed places. They stay the caller's.</param>
+/// <param name="options">What is moved.</param>
+/// <param name="run">The run: after an interruption the same one goes on with what it has.</param>
+/// <param name="following">True for a way back: the source has kept its changes since the flip, and the target has every row as it was then.</param>
+/// <param name="fence">Reads the source when writers have been stopped; null when nothing is to be drained.</param>
+/// <param name="time">Where time comes from.</param>
+/// <param name="logger">Where it says what it does.</param>
+internal sealed class ChangelogEngine(
+    SwitchoverDatabases databases, SwitchoverOptions options, Guid run, bool following, IFencedSource? fence, TimeProvider time, ILogger logger) : IDataEngine
 {
     // A sync that takes no longer than this is what clients may wait for.
     private static readonly TimeSpan _shortSync = TimeSpan.FromMilliseconds(250);
 
-    private readonly SwitchoverDatabases _databases;
-    private readonly SwitchoverOptions _options;
-    private readonly Guid _run;
-    private readonly bool _following;
-    private readonly IFencedSource? _fence;
-    private readonly TimeProvider _time;
-    private readonly ILogger _logger;
-    private readonly ChangeTracking _onSource;
-    private readonly ChangeTracking _onTarget;
+    private readonly IFencedSource? _fence = fence;
+    private readonly ChangeTracking _onSource = new ChangeTracking(databases.Source, time, logger);
+    private readonly ChangeTracking _onTarget = new ChangeTracking(databases.Target, time, logger);
     private SwitchoverCatalog? _catalog;
     private ChangeSync? _sync;
     private bool _targetTracked;
     private bool _resumed;
-
-    /// <summary>Connects to nothing yet.</summary>
-    /// <param name="databases">Source and target; for a way back they have changed places. They stay the caller's.</param>
-    /// <param name="options">What is moved.</param>
-    /// <param name="run">The run: after an interruption the same one goes on with what it has.</param>
-    /// <param name="following">True for a way back: the source has kept its changes since the flip, and the target has every row as it was then.</param>
-    /// <param name="fence">Reads the source when writers have been stopped; null when nothing is to be drained.</param>
-    /// <param name="time">Where time comes from.</param>
-    /// <param name="logger">Where it says what it does.</param>
-    public ChangelogEngine(SwitchoverDatabases databases, SwitchoverOptions options, Guid run, bool following, IFencedSource? fence, TimeProvider time, ILogger logger)
-    {
-        _databases = databases;
-        _options = options;
-        _run = run;
-        _following = following;
-        _fence = fence;
-        _time = time;
-        _logger = logger;
-        _onSource = new ChangeTracking(databases.Source, time, logger);
-        _onTarget = new ChangeTracking(databases.Target, time, logger);
-    }
 
     /// <inheritdoc/>
     /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: tables without a key, or rights are missing.</exception>
     public Task<string> TrackAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Tracking changes", async () =>
     {
         var tables = (await CatalogAsync(cancellationToken).ConfigureAwait(false)).Tables;
-        if (_following)
+        if (following)
         {
-            await _onSource.AdoptAsync(_run, tables, cancellationToken).ConfigureAwait(false);
-            return Say($"{tables.Count} tables are tracked since the flip");
+            await _onSource.AdoptAsync(run, tables, cancellationToken).ConfigureAwait(false);
+            return Invariant($"{tables.Count} tables are tracked since the flip");
         }
 
-        var installed = await _onSource.InstallAsync(_run, tables, missing => ForgetAsync(missing, cancellationToken), cancellationToken).ConfigureAwait(false);
+        var installed = await _onSource.InstallAsync(run, tables, missing => ForgetAsync(missing, cancellationToken), cancellationToken).ConfigureAwait(false);
         _resumed = installed < tables.Count;
-        return Say($"{tables.Count} tables are tracked, {installed} of them from now on");
+        return Invariant($"{tables.Count} tables are tracked, {installed} of them from now on");
     });
 
     /// <inheritdoc/>
     public async Task<string> CopyAsync(IProgress<SwitchoverProgress> progress, CancellationToken cancellationToken)
     {
-        if (_following)
+        if (following)
         {
             return "The rows are there since the flip";
         }
 
         var catalog = await SwitchoverSession.GuardAsync("Reading the catalog", () => CatalogAsync(cancellationToken)).ConfigureAwait(false);
-        var copied = await new TableCopier(_databases, _time, _logger).CopyAsync(
+        var copied = await new TableCopier(databases, time, logger).CopyAsync(
             catalog,
-            new TableCopyRequest { Run = _run, Jobs = _options.Jobs, KeepCopied = true, Truncate = _options.TruncateTarget },
+            new TableCopyRequest { Run = run, Jobs = options.Jobs, KeepCopied = true, Truncate = options.TruncateTarget },
             progress,
             cancellationToken).ConfigureAwait(false);
-        if (_resumed && _options.CopySchema)
+        if (_resumed && options.CopySchema)
         {
             // Constraints come next. They need all tables as of one moment, with what was corrected since they failed.
             await SwitchoverSession.GuardAsync("Catching up", async () =>
@@ -89,51 +69,51 @@ internal sealed class ChangelogEngine : IDataEngine
             await CloseAsync().ConfigureAwait(false);
         }
 
-        return Say($"{copied.Tables} tables, {copied.Rows} rows, {copied.Bytes} bytes copied in {copied.ElapsedSeconds:0.0} s");
+        return Invariant($"{copied.Tables} tables, {copied.Rows} rows, {copied.Bytes} bytes copied in {copied.ElapsedSeconds:0.0} s");
     }
 
     /// <inheritdoc/>
     public Task<string> CatchUpAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Catching up", async () =>
     {
         await VerifyAsync(cancellationToken).ConfigureAwait(false);
-        var began = _time.GetTimestamp();
+        var began = time.GetTimestamp();
         var (rounds, changes, before) = (0, 0L, TimeSpan.MaxValue);
         while (true)
         {
-            var start = _time.GetTimestamp();
+            var start = time.GetTimestamp();
             changes += await SyncAsync(fenced: null, cancellationToken).ConfigureAwait(false);
             rounds++;
-            var took = _time.GetElapsedTime(start);
+            var took = time.GetElapsedTime(start);
 
             // While syncs get shorter, another one shortens the wait of the clients as well.
             var settled = took <= _shortSync || took > before * 0.7;
             before = took;
-            if (settled && await GetLagAsync(cancellationToken).ConfigureAwait(false) <= _options.MaxLag)
+            if (settled && await GetLagAsync(cancellationToken).ConfigureAwait(false) <= options.MaxLag)
             {
                 break;
             }
         }
 
-        if (_options.WayBack)
+        if (options.WayBack)
         {
             // Now, because it takes locks and catalog writes that clients would wait for later. It logs nothing before the flip: only our sessions write there.
             await TrackTargetAsync(cancellationToken).ConfigureAwait(false);
             changes += await SyncAsync(fenced: null, cancellationToken).ConfigureAwait(false);
         }
 
-        return Say($"{changes} changes applied in {rounds} syncs and {_time.GetElapsedTime(began).TotalSeconds:0.0} s");
+        return Invariant($"{changes} changes applied in {rounds} syncs and {time.GetElapsedTime(began).TotalSeconds:0.0} s");
     });
 
     /// <inheritdoc/>
     public Task<long> GetLagAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Reading the change log", async () =>
     {
         // A session of its own: it may be asked while a sync runs.
-        var connection = await _databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var connection = await databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
-        return await SwitchoverSession.ScalarAsync<bool>(
+        return await Sql.ScalarAsync<bool>(
             connection, $"SELECT to_regclass('{ChangeTracking.Log}') IS NOT NULL", cancellationToken).ConfigureAwait(false)
-            ? await SwitchoverSession.ScalarAsync<long>(connection, $"SELECT count(*) FROM {ChangeTracking.Log}", cancellationToken).ConfigureAwait(false)
-            : throw new PgClusterException(Reason.PlanStale, $"{_databases.SourceUri} keeps no changes");
+            ? await Sql.ScalarAsync<long>(connection, $"SELECT count(*) FROM {ChangeTracking.Log}", cancellationToken).ConfigureAwait(false)
+            : throw new PgClusterException(Reason.PlanStale, $"{databases.SourceUri} keeps no changes");
     });
 
     /// <inheritdoc/>
@@ -145,13 +125,13 @@ internal sealed class ChangelogEngine : IDataEngine
         long changes = 0;
         var fence = _fence ?? throw new InvalidOperationException("nobody keeps writers away");
         await fence.UseAsync(async source => changes = await SyncAsync(source, cancellationToken).ConfigureAwait(false)).ConfigureAwait(false);
-        return Say($"the last {changes} changes applied");
+        return Invariant($"the last {changes} changes applied");
     });
 
     /// <inheritdoc/>
     public Task<string> TurnAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Turning the flow", async () =>
     {
-        if (!_options.WayBack)
+        if (!options.WayBack)
         {
             return "no way back is wanted";
         }
@@ -173,13 +153,13 @@ internal sealed class ChangelogEngine : IDataEngine
     {
         await CloseAsync().ConfigureAwait(false);
         await _onSource.RemoveAsync(cancellationToken).ConfigureAwait(false);
-        if (!_options.WayBack)
+        if (!options.WayBack)
         {
             await _onTarget.RemoveAsync(cancellationToken).ConfigureAwait(false);
         }
 
         await DropCopiedAsync(cancellationToken).ConfigureAwait(false);
-        return _options.WayBack ? "changes of the target are kept for a way back" : "nothing is left behind";
+        return options.WayBack ? "changes of the target are kept for a way back" : "nothing is left behind";
     }).ConfigureAwait(false);
 
     /// <inheritdoc/>
@@ -216,13 +196,11 @@ internal sealed class ChangelogEngine : IDataEngine
     /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await CloseAsync().ConfigureAwait(false);
 
-    private static string Say(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
-
     private async Task<SwitchoverCatalog> CatalogAsync(CancellationToken cancellationToken)
     {
         if (_catalog is null)
         {
-            var catalog = await CatalogReader.ReadAsync(_databases.Source, _options, cancellationToken).ConfigureAwait(false);
+            var catalog = await CatalogReader.ReadAsync(databases.Source, options, cancellationToken).ConfigureAwait(false);
             RefuseWithoutKey(catalog, "source");
             _catalog = catalog;
         }
@@ -252,22 +230,22 @@ internal sealed class ChangelogEngine : IDataEngine
 
     private async Task TrackTargetAsync(CancellationToken cancellationToken)
     {
-        var target = await CatalogReader.ReadAsync(_databases.Target, _options, cancellationToken).ConfigureAwait(false);
+        var target = await CatalogReader.ReadAsync(databases.Target, options, cancellationToken).ConfigureAwait(false);
         RefuseWithoutKey(target, "target");
-        await _onTarget.InstallAsync(_run, target.Tables, _ => Task.CompletedTask, cancellationToken).ConfigureAwait(false);
+        await _onTarget.InstallAsync(run, target.Tables, _ => Task.CompletedTask, cancellationToken).ConfigureAwait(false);
         _targetTracked = true;
     }
 
     private async Task ForgetAsync(IReadOnlyList<SwitchoverTable> tables, CancellationToken cancellationToken)
     {
-        var target = await _databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = target.ConfigureAwait(false);
-        await TableCopier.ForgetAsync(target, _run, [.. tables.Select(t => t.Name)], cancellationToken).ConfigureAwait(false);
+        await TableCopier.ForgetAsync(target, run, [.. tables.Select(t => t.Name)], cancellationToken).ConfigureAwait(false);
     }
 
     private async Task DropCopiedAsync(CancellationToken cancellationToken)
     {
-        var target = await _databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = target.ConfigureAwait(false);
         await TableCopier.DropMemoryAsync(target, cancellationToken).ConfigureAwait(false);
         await ChangeTracking.DropSchemaAsync(target, cancellationToken).ConfigureAwait(false);
@@ -289,7 +267,7 @@ internal sealed class ChangelogEngine : IDataEngine
 
     private async Task<ChangeSync> OpenAsync(CancellationToken cancellationToken) =>
         _sync ??= await ChangeSync.OpenAsync(
-            _databases, await CatalogAsync(cancellationToken).ConfigureAwait(false), _time, _logger, cancellationToken).ConfigureAwait(false);
+            databases, await CatalogAsync(cancellationToken).ConfigureAwait(false), time, logger, cancellationToken).ConfigureAwait(false);
 
     private async Task CloseAsync()
     {

@@ -1,30 +1,19 @@
 namespace PgCluster.Switchover;
 
 /// <summary>Counts what a copy has done; workers write, one reader reports.</summary>
-internal sealed class CopyMeter
+internal sealed class CopyMeter(IReadOnlyList<SwitchoverTable> tables, IReadOnlyList<CopyPart> parts, TimeProvider time)
 {
     private readonly Lock _lock = new();
-    private readonly TimeProvider _time;
-    private readonly long _began;
-    private readonly Dictionary<TableName, int> _missingParts;
-    private readonly long _rowsExpected;
-    private readonly long _weight;
-    private readonly int _tables;
+    private readonly long _began = time.GetTimestamp();
+    private readonly Dictionary<TableName, int> _missingParts = parts.GroupBy(p => p.Table.Name).ToDictionary(g => g.Key, g => g.Count());
+    private readonly long _rowsExpected = parts.Where(p => p.Index == 0).Sum(p => Math.Max(0, p.Table.EstimatedRows));
+    private readonly long _weight = parts.Sum(p => p.Weight);
+    private readonly int _tables = tables.Count;
     private long _sent;
     private long _rows;
     private long _finishedBytes;
     private long _finishedWeight;
     private string _current = "";
-
-    internal CopyMeter(IReadOnlyList<SwitchoverTable> tables, IReadOnlyList<CopyPart> parts, TimeProvider time)
-    {
-        _time = time;
-        _began = time.GetTimestamp();
-        _tables = tables.Count;
-        _missingParts = parts.GroupBy(p => p.Table.Name).ToDictionary(g => g.Key, g => g.Count());
-        _rowsExpected = parts.Where(p => p.Index == 0).Sum(p => Math.Max(0, p.Table.EstimatedRows));
-        _weight = parts.Sum(p => p.Weight);
-    }
 
     internal void Sent(int bytes) => Interlocked.Add(ref _sent, bytes);
 
@@ -55,7 +44,7 @@ internal sealed class CopyMeter
         lock (_lock)
         {
             var sent = Interlocked.Read(ref _sent);
-            var elapsed = _time.GetElapsedTime(_began).TotalSeconds;
+            var elapsed = time.GetElapsedTime(_began).TotalSeconds;
 
             // What travels differs from what is stored (compression, dead rows): parts that are done tell by how much.
             var ratio = _finishedWeight > 0 ? (double)_finishedBytes / _finishedWeight : 1;

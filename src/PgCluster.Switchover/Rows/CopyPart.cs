@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace PgCluster.Switchover;
 
 /// <summary>What one transaction copies: a table, or the rows in a range of its pages.</summary>
@@ -21,8 +19,8 @@ internal sealed record CopyPart(SwitchoverTable Table, int Index, int Count, lon
     internal string Where => Count == 1
         ? ""
         : EndPage is { } end
-            ? string.Create(CultureInfo.InvariantCulture, $" WHERE ctid >= '({FirstPage},0)'::tid AND ctid < '({end},0)'::tid")
-            : string.Create(CultureInfo.InvariantCulture, $" WHERE ctid >= '({FirstPage},0)'::tid");
+            ? Invariant($" WHERE ctid >= '({FirstPage},0)'::tid AND ctid < '({end},0)'::tid")
+            : Invariant($" WHERE ctid >= '({FirstPage},0)'::tid");
 
     /// <summary>Divides tables, the largest first: what is started last must not be what takes longest.</summary>
     /// <param name="tables">Tables to copy.</param>

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Globalization;
 using Npgsql;
 
 namespace PgCluster.Switchover;
@@ -41,7 +40,7 @@ internal static class CopyVerifier
         var open = new ConcurrentQueue<SwitchoverTable>(tables.OrderByDescending(t => t.Bytes));
         var found = new ConcurrentBag<(SwitchoverTable Table, Digest Source, Digest Target)>();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        await SwitchoverErrors.GuardAsync("the copy could not be compared", () => Task.WhenAll(source.Zip(target, WorkAsync))).ConfigureAwait(false);
+        await SwitchoverSession.GuardAsync("Comparing the copy", () => Task.WhenAll(source.Zip(target, WorkAsync))).ConfigureAwait(false);
 
         var differences = new List<CopyDifference>();
         foreach (var (table, ours, theirs) in found.OrderBy(f => f.Table.Name.ToString(), StringComparer.Ordinal))
@@ -66,7 +65,7 @@ internal static class CopyVerifier
         {
             try
             {
-                await Task.WhenAll(PinAsync(one, stop.Token), PinAsync(other, stop.Token)).ConfigureAwait(false);
+                await Task.WhenAll(Sql.ExecuteAsync(one, Pins, stop.Token), Sql.ExecuteAsync(other, Pins, stop.Token)).ConfigureAwait(false);
                 while (open.TryDequeue(out var table))
                 {
                     var sql = Statement(table, mode);
@@ -96,19 +95,12 @@ internal static class CopyVerifier
     private static string Hash(IEnumerable<string> columns) =>
         $"hashtextextended(ROW({string.Join(", ", columns.Select(c => "r." + TableName.Quote(c)))})::text COLLATE \"C\", 0)";
 
-    private static async Task PinAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
-    {
-        var command = new NpgsqlCommand(Pins, connection);
-        await using var commandGuard = command.ConfigureAwait(false);
-        await command.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
-    }
-
     private static async Task<Digest> DigestAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken)
     {
         List<Digest> found = [];
         await SwitchoverSession.LetGoAsync(
             connection,
-            async () => found = await SwitchoverSession.QueryAsync(
+            async () => found = await Sql.QueryAsync(
                 connection, sql, row => new Digest(row.GetInt64(0), row.GetInt64(1), row.GetString(2)), cancellationToken).ConfigureAwait(false),
             cancellationToken).ConfigureAwait(false);
         return found[0];
@@ -131,8 +123,7 @@ internal sealed record CopyVerification(
     public bool Verified => Differences.Count == 0;
 
     /// <summary>What a report says of it.</summary>
-    public string Text => string.Create(
-        CultureInfo.InvariantCulture,
+    public string Text => Invariant(
         $"{Tables} tables with {Rows} rows compared, the content of {RowsCompared} of them, in {Seconds:0.0} s: ")
         + (Verified ? "no difference" : string.Join("; ", Differences.Select(
             d => $"{d.Table} has {d.What} {d.Source} on the source and {d.Target} on the target")));

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Npgsql;
 
 namespace PgCluster.Switchover;
@@ -29,13 +28,13 @@ internal sealed class LiveVerification(SwitchoverSite site, SwitchoverDatabases 
         for (var look = 2; again.Count > 0; look++)
         {
             var doubtful = tables.Where(t => again.Contains(t.Name)).ToList();
-            text = Text($"{found.Tables} tables with {found.Rows} rows compared: no difference; truncated meanwhile and seen in look {look}: {string.Join(", ", again)}");
+            text = Invariant($"{found.Tables} tables with {found.Rows} rows compared: no difference; truncated meanwhile and seen in look {look}: {string.Join(", ", again)}");
             again = look < Looks
                 ? await AgainAfterDeadlockAsync(() => LookAsync(doubtful, drain, cancellationToken)).ConfigureAwait(false) is var (next, meanwhile) ? Doubtful(next, meanwhile) : []
                 : Doubtful(await AgainAfterDeadlockAsync(() => LookStillAsync(doubtful, drain, cancellationToken)).ConfigureAwait(false), []);
         }
 
-        return Text($"{text}; writers waited {_held.TotalMilliseconds:0} ms");
+        return Invariant($"{text}; writers waited {_held.TotalMilliseconds:0} ms");
     }
 
     /// <summary>The application's locks may cross ours, and the server ends one of the two: a look that gave way begins again.</summary>
@@ -60,8 +59,6 @@ internal sealed class LiveVerification(SwitchoverSite site, SwitchoverDatabases 
             ? differing
             : throw new PgClusterException(Reason.VerificationFailed, $"the target differs from the source: {found.Text}");
     }
-
-    private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
 
     /// <summary>Compares while writers go on.</summary>
     /// <returns>What was found, and the tables that were rewritten on either side meanwhile.</returns>
@@ -121,25 +118,11 @@ internal sealed class LiveVerification(SwitchoverSite site, SwitchoverDatabases 
 
     /// <summary>The file of each table, which TRUNCATE and whatever else rewrites a table replaces; as it is now, so by a session without an older snapshot.</summary>
     private static async Task<HashSet<(TableName Table, uint File)>> FilesAsync(
-        NpgsqlDataSource database, IReadOnlyList<SwitchoverTable> tables, CancellationToken cancellationToken)
-    {
-        var connection = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using var connectionGuard = connection.ConfigureAwait(false);
-        var command = new NpgsqlCommand("SELECT ordinality, pg_relation_filenode(to_regclass(name)) FROM unnest($1) WITH ORDINALITY AS t (name)", connection)
-        {
-            Parameters = { new NpgsqlParameter<string[]> { TypedValue = [.. tables.Select(t => t.Name.Sql)] } },
-        };
-        await using var commandGuard = command.ConfigureAwait(false);
-        var reader = await command.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
-        await using var readerGuard = reader.ConfigureAwait(false);
-        var files = new HashSet<(TableName, uint)>();
-        while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
-        {
-            files.Add((tables[(int)reader.GetInt64(0) - 1].Name, reader.IsDBNull(1) ? 0 : reader.GetFieldValue<uint>(1)));
-        }
-
-        return files;
-    }
+        NpgsqlDataSource database, IReadOnlyList<SwitchoverTable> tables, CancellationToken cancellationToken) =>
+        [.. await Sql.QueryAsync(
+            database, "SELECT ordinality, coalesce(pg_relation_filenode(to_regclass(name)), 0) FROM unnest(@names) WITH ORDINALITY AS t (name)",
+            row => (tables[(int)row.GetInt64(0) - 1].Name, row.GetFieldValue<uint>(1)), cancellationToken,
+            ("names", tables.Select(t => t.Name.Sql).ToArray())).ConfigureAwait(false)];
 
     /// <summary>Writers go on, however the comparison ends.</summary>
     private sealed class Unfence(SwitchoverSite site) : IAsyncDisposable

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Npgsql.Replication;
 
@@ -8,74 +7,56 @@ namespace PgCluster.Switchover;
 /// PostgreSQL's own logical replication. The first copy is ours, in parallel and in one snapshot, which the slot begins at; what changed since is
 /// applied by a subscription. Tables left over from an interrupted copy are copied by PostgreSQL itself, whose own slots fill the time between.
 /// </summary>
-internal sealed class LogicalEngine : IDataEngine
+/// <param name="databases">Source and target; in a rollback they have changed places.</param>
+/// <param name="catalog">The source's.</param>
+/// <param name="options">What the user asked for; its URIs are those of <paramref name="databases"/>.</param>
+/// <param name="links">Names of this run's links.</param>
+/// <param name="time">The clock.</param>
+/// <param name="logger">Where the copy is logged.</param>
+internal sealed class LogicalEngine(
+    SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverOptions options, RunLinks links, TimeProvider time, ILogger logger) : IDataEngine
 {
-    private readonly SwitchoverDatabases _databases;
-    private readonly SwitchoverCatalog _catalog;
-    private readonly SwitchoverOptions _options;
-    private readonly RunLinks _links;
-    private readonly TimeProvider _time;
-    private readonly ILogger _logger;
-    private readonly LogicalLink _link;
-    private readonly LogicalLink _back;
+    private readonly SwitchoverCatalog _catalog = catalog;
+    private readonly LogicalLink _link = new LogicalLink(links.Forward, databases.Source, databases.Target);
+    private readonly LogicalLink _back = new LogicalLink(links.Back, databases.Target, databases.Source);
     private LogicalReplicationConnection? _slotOwner;
     private string? _snapshot;
-
-    /// <summary>Opens nothing yet.</summary>
-    /// <param name="databases">Source and target; in a rollback they have changed places.</param>
-    /// <param name="catalog">The source's.</param>
-    /// <param name="options">What the user asked for; its URIs are those of <paramref name="databases"/>.</param>
-    /// <param name="links">Names of this run's links.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="logger">Where the copy is logged.</param>
-    public LogicalEngine(
-        SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverOptions options, RunLinks links, TimeProvider time, ILogger logger)
-    {
-        _databases = databases;
-        _catalog = catalog;
-        _options = options;
-        _links = links;
-        _time = time;
-        _logger = logger;
-        _link = new LogicalLink(links.Forward, databases.Source, databases.Target);
-        _back = new LogicalLink(links.Back, databases.Target, databases.Source);
-    }
 
     /// <inheritdoc/>
     public async Task<string> TrackAsync(CancellationToken cancellationToken)
     {
-        if (_links.Flowing)
+        if (links.Flowing)
         {
             return $"{_link.Name} flows already, {await _link.GetLagAsync(cancellationToken).ConfigureAwait(false)} bytes behind";
         }
 
-        var whole = await ReplicaIdentities.EnsureAsync(_databases.Source, _catalog.Tables, _time, cancellationToken).ConfigureAwait(false);
+        var whole = await ReplicaIdentities.EnsureAsync(databases.Source, _catalog.Tables, time, cancellationToken).ConfigureAwait(false);
         await _link.PublishAsync(_catalog.Tables, cancellationToken).ConfigureAwait(false);
         if (await _link.HasSlotAsync(cancellationToken).ConfigureAwait(false))
         {
             return $"slot {_link.Name} of the interrupted run is there";
         }
 
-        var witness = await SlotWitness.CallAsync(_databases.Source, _link.Name, cancellationToken).ConfigureAwait(false);
+        var witness = await SlotWitness.CallAsync(databases.Source, _link.Name, cancellationToken).ConfigureAwait(false);
         await using var witnessGuard = witness.ConfigureAwait(false);
 
         // The snapshot it exports lasts as long as this connection does nothing else.
-        var settings = SwitchoverDatabases.SettingsOf(_databases.SourceUri);
-        settings.Options = SessionDefaults.Options(_databases.SourceUri, await Sql.MajorAsync(_databases.Source, cancellationToken).ConfigureAwait(false));
+        var settings = SwitchoverDatabases.SettingsOf(databases.SourceUri);
+        settings.Options = SessionDefaults.Options(databases.SourceUri, await Sql.MajorAsync(databases.Source, cancellationToken).ConfigureAwait(false));
         _slotOwner = new LogicalReplicationConnection(settings.ConnectionString);
         await _slotOwner.Open(cancellationToken).ConfigureAwait(false);
         var slot = await _slotOwner.CreatePgOutputReplicationSlot(
             _link.Name, slotSnapshotInitMode: LogicalSlotSnapshotInitMode.Export, cancellationToken: cancellationToken).ConfigureAwait(false);
         await witness.TestifyAsync(_link.Name, cancellationToken).ConfigureAwait(false);
         _snapshot = slot.SnapshotName;
-        return string.Create(
-            CultureInfo.InvariantCulture, $"slot {_link.Name} from {slot.ConsistentPoint}, {_catalog.Tables.Count} tables published{(whole > 0 ? $", {whole} of them by whole rows" : "")}");
+        return Invariant(
+            $"slot {_link.Name} from {slot.ConsistentPoint}, {_catalog.Tables.Count} tables published{(whole > 0 ? $", {whole} of them by whole rows" : "")}");
     }
 
     /// <inheritdoc/>
     public async Task<string> CopyAsync(IProgress<SwitchoverProgress> progress, CancellationToken cancellationToken)
     {
-        if (_links.Flowing || await _link.HasSubscriptionAsync(cancellationToken).ConfigureAwait(false))
+        if (links.Flowing || await _link.HasSubscriptionAsync(cancellationToken).ConfigureAwait(false))
         {
             await ApplyCorrectionsAsync(cancellationToken).ConfigureAwait(false);
             return "copied before";
@@ -86,30 +67,30 @@ internal sealed class LogicalEngine : IDataEngine
             return await CopyRestAsync(cancellationToken).ConfigureAwait(false);
         }
 
-        var copied = await new TableCopier(_databases, _time, _logger).CopyAsync(
-            _catalog, new TableCopyRequest { Run = _links.RunId, Jobs = _options.Jobs, Snapshot = _snapshot, Truncate = _options.TruncateTarget }, progress, cancellationToken).ConfigureAwait(false);
+        var copied = await new TableCopier(databases, time, logger).CopyAsync(
+            _catalog, new TableCopyRequest { Run = links.RunId, Jobs = options.Jobs, Snapshot = _snapshot, Truncate = options.TruncateTarget }, progress, cancellationToken).ConfigureAwait(false);
         await ReleaseSnapshotAsync().ConfigureAwait(false);
-        return string.Create(CultureInfo.InvariantCulture, $"{copied.Tables} tables, {copied.Rows} rows, {copied.Bytes} bytes in {copied.ElapsedSeconds:0.0} s");
+        return Invariant($"{copied.Tables} tables, {copied.Rows} rows, {copied.Bytes} bytes in {copied.ElapsedSeconds:0.0} s");
     }
 
     /// <inheritdoc/>
     public async Task<string> CatchUpAsync(CancellationToken cancellationToken)
     {
         // In a rollback it is there already, unless the run before died between its flip and its end.
-        await _link.SubscribeAsync(_databases.SourceUri.ReachedBy(_options.SourceUriForTarget), cancellationToken).ConfigureAwait(false);
-        var began = _time.GetTimestamp();
-        var lag = await _link.CatchUpAsync(_options.MaxLag, _time, cancellationToken).ConfigureAwait(false);
+        await SubscribeAsync(cancellationToken).ConfigureAwait(false);
+        var began = time.GetTimestamp();
+        var lag = await _link.CatchUpAsync(options.MaxLag, time, cancellationToken).ConfigureAwait(false);
 
         // The lag counts only what was confirmed: this proves that changes arrive.
-        await _link.SettleAsync(_time, cancellationToken).ConfigureAwait(false);
-        if (_options.WayBack)
+        await _link.SettleAsync(time, cancellationToken).ConfigureAwait(false);
+        if (options.WayBack)
         {
-            await ReplicaIdentities.EnsureAsync(_databases.Target, _catalog.Tables, _time, cancellationToken).ConfigureAwait(false);
+            await ReplicaIdentities.EnsureAsync(databases.Target, _catalog.Tables, time, cancellationToken).ConfigureAwait(false);
             await _back.PublishAsync(_catalog.Tables, cancellationToken).ConfigureAwait(false);
             await _back.PrepareSlotAsync(cancellationToken).ConfigureAwait(false);
         }
 
-        return string.Create(CultureInfo.InvariantCulture, $"{lag} bytes behind after {_time.GetElapsedTime(began).TotalSeconds:0.0} s");
+        return Invariant($"{lag} bytes behind after {time.GetElapsedTime(began).TotalSeconds:0.0} s");
     }
 
     /// <inheritdoc/>
@@ -118,15 +99,15 @@ internal sealed class LogicalEngine : IDataEngine
     /// <inheritdoc/>
     public async Task<string> DrainAsync(CancellationToken cancellationToken)
     {
-        var took = await _link.SettleAsync(_time, cancellationToken).ConfigureAwait(false);
-        return string.Create(CultureInfo.InvariantCulture, $"the target had every commit after {took.TotalMilliseconds:0} ms");
+        var took = await _link.SettleAsync(time, cancellationToken).ConfigureAwait(false);
+        return Invariant($"the target had every commit after {took.TotalMilliseconds:0} ms");
     }
 
     /// <inheritdoc/>
     public async Task<string> TurnAsync(CancellationToken cancellationToken)
     {
         await _link.DisableAsync(cancellationToken).ConfigureAwait(false);
-        if (!_options.WayBack)
+        if (!options.WayBack)
         {
             return "no way back was asked for";
         }
@@ -138,22 +119,22 @@ internal sealed class LogicalEngine : IDataEngine
     /// <inheritdoc/>
     public async Task<string> TurnBackAsync(CancellationToken cancellationToken)
     {
-        await _link.SubscribeAsync(_databases.SourceUri.ReachedBy(_options.SourceUriForTarget), cancellationToken).ConfigureAwait(false);
+        await SubscribeAsync(cancellationToken).ConfigureAwait(false);
         return $"{_link.Name} flows again";
     }
 
     /// <inheritdoc/>
     public async Task<string> FlowBackAsync(CancellationToken cancellationToken)
     {
-        await _link.RemoveAsync(_time, cancellationToken).ConfigureAwait(false);
-        if (!_options.WayBack)
+        await _link.RemoveAsync(time, cancellationToken).ConfigureAwait(false);
+        if (!options.WayBack)
         {
-            await ReplicaIdentities.RestoreAsync(_databases.Source, _time, cancellationToken).ConfigureAwait(false);
+            await ReplicaIdentities.RestoreAsync(databases.Source, time, cancellationToken).ConfigureAwait(false);
             return "nothing flows any more";
         }
 
         await _back.ForgetPreparedAsync(cancellationToken).ConfigureAwait(false);
-        await _back.SubscribeAsync(_databases.TargetUri.ReachedBy(_options.TargetUriForSource), cancellationToken).ConfigureAwait(false);
+        await _back.SubscribeAsync(databases.TargetUri.ReachedBy(options.TargetUriForSource), cancellationToken).ConfigureAwait(false);
         return $"{_back.Name} keeps the old database in step with the new one";
     }
 
@@ -161,17 +142,17 @@ internal sealed class LogicalEngine : IDataEngine
     public async Task<string> AbandonAsync(CancellationToken cancellationToken)
     {
         await ReleaseSnapshotAsync().ConfigureAwait(false);
-        await _back.RemoveAsync(_time, cancellationToken).ConfigureAwait(false);
-        if (_links.Flowing)
+        await _back.RemoveAsync(time, cancellationToken).ConfigureAwait(false);
+        if (links.Flowing)
         {
             // A rollback that did not happen: the old database goes on following the new one.
-            await _link.SubscribeAsync(_databases.SourceUri.ReachedBy(_options.SourceUriForTarget), cancellationToken).ConfigureAwait(false);
+            await SubscribeAsync(cancellationToken).ConfigureAwait(false);
             return $"{_link.Name} flows on";
         }
 
-        await _link.RemoveAsync(_time, cancellationToken).ConfigureAwait(false);
-        await ReplicaIdentities.RestoreAsync(_databases.Target, _time, cancellationToken).ConfigureAwait(false);
-        await ReplicaIdentities.RestoreAsync(_databases.Source, _time, cancellationToken).ConfigureAwait(false);
+        await _link.RemoveAsync(time, cancellationToken).ConfigureAwait(false);
+        await ReplicaIdentities.RestoreAsync(databases.Target, time, cancellationToken).ConfigureAwait(false);
+        await ReplicaIdentities.RestoreAsync(databases.Source, time, cancellationToken).ConfigureAwait(false);
         return "publication, slot and subscription removed";
     }
 
@@ -184,37 +165,40 @@ internal sealed class LogicalEngine : IDataEngine
     /// </summary>
     private async Task<string> CopyRestAsync(CancellationToken cancellationToken)
     {
-        var target = await _databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = target.ConfigureAwait(false);
-        var done = await TableCopier.ReadCompleteAsync(target, _links.RunId, cancellationToken).ConfigureAwait(false);
+        var done = await TableCopier.ReadCompleteAsync(target, links.RunId, cancellationToken).ConfigureAwait(false);
         var rest = _catalog.Tables.Where(t => !done.Contains(t.Name)).ToList();
         await _link.PublishOnlyAsync(_catalog.Tables.Where(t => done.Contains(t.Name)), cancellationToken).ConfigureAwait(false);
-        await _link.SubscribeAsync(_databases.SourceUri.ReachedBy(_options.SourceUriForTarget), cancellationToken).ConfigureAwait(false);
+        await SubscribeAsync(cancellationToken).ConfigureAwait(false);
         if (rest.Count > 0)
         {
             await SwitchoverSession.BeginApplyAsync(target, durable: true, cancellationToken).ConfigureAwait(false);
             await TargetTables.TruncateAsync(target, [.. rest.Select(t => t.Name)], cancellationToken).ConfigureAwait(false);
             await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
             await _link.PublishOnlyAsync(_catalog.Tables, cancellationToken).ConfigureAwait(false);
-            await _link.RefreshAsync(_time, cancellationToken).ConfigureAwait(false);
+            await _link.RefreshAsync(time, cancellationToken).ConfigureAwait(false);
         }
 
         await ApplyCorrectionsAsync(cancellationToken).ConfigureAwait(false);
-        return string.Create(CultureInfo.InvariantCulture, $"{done.Count} tables were copied before the interruption, {rest.Count} by table synchronization now");
+        return Invariant($"{done.Count} tables were copied before the interruption, {rest.Count} by table synchronization now");
     }
 
     /// <summary>Constraints come next, and need what was corrected since they failed. No update can be applied before the keys are there.</summary>
     private async Task ApplyCorrectionsAsync(CancellationToken cancellationToken)
     {
-        var target = await CatalogReader.ReadAsync(_databases.Target, _options, cancellationToken).ConfigureAwait(false);
-        if (_options.CopySchema && !Keyed(_catalog).Except(Keyed(target)).Any())
+        var target = await CatalogReader.ReadAsync(databases.Target, options, cancellationToken).ConfigureAwait(false);
+        if (options.CopySchema && !Keyed(_catalog).Except(Keyed(target)).Any())
         {
-            await _link.SubscribeAsync(_databases.SourceUri.ReachedBy(_options.SourceUriForTarget), cancellationToken).ConfigureAwait(false);
-            await _link.SettleAsync(_time, cancellationToken).ConfigureAwait(false);
+            await SubscribeAsync(cancellationToken).ConfigureAwait(false);
+            await _link.SettleAsync(time, cancellationToken).ConfigureAwait(false);
         }
 
         static IEnumerable<TableName> Keyed(SwitchoverCatalog catalog) => catalog.Tables.Where(t => t.Key.Count > 0).Select(t => t.Name);
     }
+
+    private Task SubscribeAsync(CancellationToken cancellationToken) =>
+        _link.SubscribeAsync(databases.SourceUri.ReachedBy(options.SourceUriForTarget), cancellationToken);
 
     private async Task ReleaseSnapshotAsync()
     {

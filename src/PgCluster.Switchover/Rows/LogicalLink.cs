@@ -121,7 +121,7 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
         var watch = new ApplyWatch(time);
         while (true)
         {
-            var (missing, states, working) = (await SwitchoverSession.QueryAsync(
+            var (missing, states, working) = (await Sql.QueryAsync(
                 connection,
                 $"""
                 SELECT count(*) FILTER (WHERE r.srsubstate <> 'r'), coalesce(string_agg(r.srrelid || r.srsubstate::text, ',' ORDER BY r.srrelid), ''),
@@ -236,10 +236,8 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
 
     private async Task<(long Lag, string Confirmed, bool Active)> LookAsync(CancellationToken cancellationToken)
     {
-        var connection = await from.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using var guard = connection.ConfigureAwait(false);
-        var looks = await SwitchoverSession.QueryAsync(
-            connection,
+        var looks = await Sql.QueryAsync(
+            from,
             $"""
             SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), confirmed_flush_lsn)::bigint, confirmed_flush_lsn::text, active
             FROM pg_replication_slots WHERE slot_name = {Literal}
@@ -258,7 +256,7 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
             throw new PgClusterException(
                 Reason.PostgresUnavailable,
                 $"nothing has been applied for {ApplyWatch.Limit.TotalSeconds:0} s: the worker of subscription {name} fails again and again. "
-                + "The logs of both servers say why; when that cannot be mended, reset the switchover and start it again");
+                + "The logs of both servers say why; when that cannot be repaired, reset the switchover and start it again");
         }
     }
 

@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text;
 using Npgsql;
 
 namespace PgCluster.Switchover;
@@ -20,23 +18,10 @@ internal static class SequenceSync
     {
         foreach (var batch in sequences.Chunk(Batch))
         {
-            var read = new NpgsqlCommand(
-                string.Join(" UNION ALL ", batch.Select(s => $"SELECT {TableName.Literal(s.Sql)}, last_value, is_called FROM {s.Sql}")), source);
-            await using var readGuard = read.ConfigureAwait(false);
-            var write = new StringBuilder("SELECT ");
-            var reader = await read.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
-            await using (reader.ConfigureAwait(false))
-            {
-                while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
-                {
-                    write.Append(
-                        CultureInfo.InvariantCulture,
-                        $"setval({TableName.Literal(reader.GetString(0))}::regclass, {reader.GetInt64(1)}, {(reader.GetBoolean(2) ? "true" : "false")}),");
-                }
-            }
-
-            write.Length--;
-            await Sql.ExecuteAsync(target, write.ToString(), cancellationToken).ConfigureAwait(false);
+            var calls = await Sql.QueryAsync(
+                source, string.Join(" UNION ALL ", batch.Select(s => $"SELECT {TableName.Literal(s.Sql)}, last_value, is_called FROM {s.Sql}")),
+                row => Invariant($"setval({TableName.Literal(row.GetString(0))}::regclass, {row.GetInt64(1)}, {row.GetBoolean(2)})"), cancellationToken).ConfigureAwait(false);
+            await Sql.ExecuteAsync(target, $"SELECT {string.Join(',', calls)}", cancellationToken).ConfigureAwait(false);
         }
     }
 }

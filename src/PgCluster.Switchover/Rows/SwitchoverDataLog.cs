@@ -8,7 +8,7 @@ internal static partial class SwitchoverDataLog
     [LoggerMessage(2720, LogLevel.Debug, "Part {Part} of {Parts} of {Table} copied: {Rows} rows, {Bytes} bytes", EventName = "switchover.part_copied")]
     public static partial void PartCopied(ILogger logger, string table, int part, int parts, long rows, long bytes);
 
-    [LoggerMessage(2721, LogLevel.Information, "The lock on {Table} for the change triggers is not to be had at once; sessions in the way: {Sessions}",
+    [LoggerMessage(2721, LogLevel.Information, "The lock on {Table} for the change triggers is not available at once; sessions in the way: {Sessions}",
         EventName = "switchover.lock_busy")]
     public static partial void LockBusy(ILogger logger, string table, string sessions);
 

@@ -10,26 +10,14 @@ namespace PgCluster.Switchover;
 /// Copies tables from source to target, several at a time, with as little memory whatever their size. What it has done it remembers on the target,
 /// in the transaction that brings the rows.
 /// </summary>
-internal sealed class TableCopier
+/// <param name="databases">Source and target.</param>
+/// <param name="time">Where time comes from.</param>
+/// <param name="logger">Where parts are logged.</param>
+internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider time, ILogger logger)
 {
     private const string Copied = $"{CatalogReader.OwnSchema}.copied";
 
     private static readonly TimeSpan _reportEvery = TimeSpan.FromSeconds(1);
-
-    private readonly SwitchoverDatabases _databases;
-    private readonly TimeProvider _time;
-    private readonly ILogger _logger;
-
-    /// <summary>Connects to nothing yet.</summary>
-    /// <param name="databases">Source and target.</param>
-    /// <param name="time">Where time comes from.</param>
-    /// <param name="logger">Where parts are logged.</param>
-    public TableCopier(SwitchoverDatabases databases, TimeProvider time, ILogger logger)
-    {
-        _databases = databases;
-        _time = time;
-        _logger = logger;
-    }
 
     /// <summary>Copies what the request asks for. What was committed when it fails or is cancelled stays.</summary>
     /// <param name="catalog">Tables, as the source has them.</param>
@@ -53,19 +41,19 @@ internal sealed class TableCopier
         if (await ExistsAsync(target, cancellationToken).ConfigureAwait(false))
         {
             // The rows stay, with a number of parts that is never reached: they say that the table holds rows of this run and has to be emptied.
-            await SwitchoverSession.QueryAsync(
+            await Sql.ExecuteAsync(
                 target,
                 $"UPDATE {Copied} AS c SET parts = 0 FROM unnest(@schemas, @names) AS t (s, n) WHERE c.run_id = @run AND c.schema = t.s AND c.name = t.n",
-                _ => 0, cancellationToken,
-                SwitchoverSession.Parameter("run", run),
-                SwitchoverSession.Parameter("schemas", tables.Select(t => t.Schema).ToArray()),
-                SwitchoverSession.Parameter("names", tables.Select(t => t.Name).ToArray())).ConfigureAwait(false);
+                cancellationToken,
+                ("run", run),
+                ("schemas", tables.Select(t => t.Schema).ToArray()),
+                ("names", tables.Select(t => t.Name).ToArray())).ConfigureAwait(false);
         }
     }
 
     /// <summary>Drops what copies remember.</summary>
     internal static Task DropMemoryAsync(NpgsqlConnection target, CancellationToken cancellationToken) =>
-        SwitchoverSession.ExecuteAsync(target, $"DROP TABLE IF EXISTS {Copied}", cancellationToken);
+        Sql.ExecuteAsync(target, $"DROP TABLE IF EXISTS {Copied}", cancellationToken);
 
     /// <summary>Tables of a run that are complete.</summary>
     internal static async Task<IReadOnlySet<TableName>> ReadCompleteAsync(NpgsqlConnection target, Guid run, CancellationToken cancellationToken) =>
@@ -74,33 +62,33 @@ internal sealed class TableCopier
             : [];
 
     private static async Task<Dictionary<TableName, bool>> ReadKnownAsync(NpgsqlConnection target, Guid run, CancellationToken cancellationToken) =>
-        (await SwitchoverSession.QueryAsync(
+        (await Sql.QueryAsync(
             target,
             $"SELECT schema, name, count(*) = max(parts) AND min(parts) = max(parts) FROM {Copied} WHERE run_id = @run GROUP BY schema, name",
             row => (Table: new TableName(row.GetString(0), row.GetString(1)), Complete: row.GetBoolean(2)),
             cancellationToken,
-            SwitchoverSession.Parameter("run", run)).ConfigureAwait(false)).ToDictionary(t => t.Table, t => t.Complete);
+            ("run", run)).ConfigureAwait(false)).ToDictionary(t => t.Table, t => t.Complete);
 
     private static Task<bool> ExistsAsync(NpgsqlConnection target, CancellationToken cancellationToken) =>
-        SwitchoverSession.ScalarAsync<bool>(target, $"SELECT to_regclass('{Copied}') IS NOT NULL", cancellationToken);
+        Sql.ScalarAsync<bool>(target, $"SELECT to_regclass('{Copied}') IS NOT NULL", cancellationToken);
 
     private async Task<SwitchoverProgress> RunAsync(
         SwitchoverCatalog catalog, TableCopyRequest request, IProgress<SwitchoverProgress> progress, CancellationToken cancellationToken)
     {
-        var source = await _databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var source = await databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var sourceGuard = source.ConfigureAwait(false);
-        var target = await _databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var targetGuard = target.ConfigureAwait(false);
 
         var truncated = await PrepareAsync(target, catalog, request, cancellationToken).ConfigureAwait(false);
         var missing = catalog.Tables.Where(t => truncated.ContainsKey(t.Name)).ToList();
         var parts = CopyPart.Plan(missing, source.PostgreSqlVersion.Major >= 14);
-        var meter = new CopyMeter(catalog.Tables, parts, _time);
+        var meter = new CopyMeter(catalog.Tables, parts, time);
 
         // The snapshot lives as long as the transaction that exported it.
         await SwitchoverSession.BeginReadAsync(source, request.Snapshot, readOnly: true, cancellationToken).ConfigureAwait(false);
         var snapshot = request.Snapshot
-            ?? await SwitchoverSession.ScalarAsync<string>(source, "SELECT pg_export_snapshot()", cancellationToken).ConfigureAwait(false);
+            ?? await Sql.ScalarAsync<string>(source, "SELECT pg_export_snapshot()", cancellationToken).ConfigureAwait(false);
         var referenced = await TargetTables.ReferencedAsync(target, cancellationToken).ConfigureAwait(false);
 
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -126,7 +114,7 @@ internal sealed class TableCopier
             ExceptionDispatchInfo.Throw(failure);
         }
 
-        await SwitchoverSession.ExecuteAsync(source, "ROLLBACK", cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(source, "ROLLBACK", cancellationToken).ConfigureAwait(false);
         await FlushAsync(target, request.Run, cancellationToken).ConfigureAwait(false);
         var end = meter.Read();
         progress.Report(end);
@@ -138,7 +126,7 @@ internal sealed class TableCopier
         NpgsqlConnection target, SwitchoverCatalog catalog, TableCopyRequest request, CancellationToken cancellationToken)
     {
         await SwitchoverSession.BeginApplyAsync(target, durable: true, cancellationToken).ConfigureAwait(false);
-        await SwitchoverSession.ExecuteAsync(
+        await Sql.ExecuteAsync(
             target,
             [
                 $"CREATE SCHEMA IF NOT EXISTS {CatalogReader.OwnSchema}",
@@ -155,14 +143,14 @@ internal sealed class TableCopier
             .Where(t => !(request.KeepCopied && known.TryGetValue(t, out var complete) && complete))
             .ToDictionary(t => t, t => request.Truncate || known.ContainsKey(t));
         await TargetTables.TruncateAsync(target, [.. missing.Where(t => t.Value).Select(t => t.Key)], cancellationToken).ConfigureAwait(false);
-        await SwitchoverSession.QueryAsync(
+        await Sql.ExecuteAsync(
             target,
             $"DELETE FROM {Copied} AS c USING unnest(@schemas, @names) AS t (s, n) WHERE c.run_id = @run AND c.schema = t.s AND c.name = t.n",
-            _ => 0, cancellationToken,
-            SwitchoverSession.Parameter("run", request.Run),
-            SwitchoverSession.Parameter("schemas", missing.Keys.Select(t => t.Schema).ToArray()),
-            SwitchoverSession.Parameter("names", missing.Keys.Select(t => t.Name).ToArray())).ConfigureAwait(false);
-        await SwitchoverSession.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
+            cancellationToken,
+            ("run", request.Run),
+            ("schemas", missing.Keys.Select(t => t.Schema).ToArray()),
+            ("names", missing.Keys.Select(t => t.Name).ToArray())).ConfigureAwait(false);
+        await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
         return missing;
     }
 
@@ -170,15 +158,15 @@ internal sealed class TableCopier
     private static async Task FlushAsync(NpgsqlConnection target, Guid run, CancellationToken cancellationToken)
     {
         await SwitchoverSession.BeginApplyAsync(target, durable: true, cancellationToken).ConfigureAwait(false);
-        await SwitchoverSession.QueryAsync(
-            target, $"UPDATE {Copied} SET rows = rows WHERE run_id = @run", _ => 0, cancellationToken,
-            SwitchoverSession.Parameter("run", run)).ConfigureAwait(false);
-        await SwitchoverSession.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(
+            target, $"UPDATE {Copied} SET rows = rows WHERE run_id = @run", cancellationToken,
+            ("run", run)).ConfigureAwait(false);
+        await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
     }
 
     private async Task ReportAsync(CopyMeter meter, IProgress<SwitchoverProgress> progress, CancellationToken cancellationToken)
     {
-        using var timer = new PeriodicTimer(_reportEvery, _time);
+        using var timer = new PeriodicTimer(_reportEvery, time);
         try
         {
             while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
@@ -198,9 +186,9 @@ internal sealed class TableCopier
     {
         try
         {
-            var source = await _databases.Source.OpenConnectionAsync(stop.Token).ConfigureAwait(false);
+            var source = await databases.Source.OpenConnectionAsync(stop.Token).ConfigureAwait(false);
             await using var sourceGuard = source.ConfigureAwait(false);
-            var target = await _databases.Target.OpenConnectionAsync(stop.Token).ConfigureAwait(false);
+            var target = await databases.Target.OpenConnectionAsync(stop.Token).ConfigureAwait(false);
             await using var targetGuard = target.ConfigureAwait(false);
             await SwitchoverSession.BeginReadAsync(source, snapshot, readOnly: true, stop.Token).ConfigureAwait(false);
             while (queue.TryDequeue(out var part))
@@ -217,7 +205,7 @@ internal sealed class TableCopier
                 }
             }
 
-            await SwitchoverSession.ExecuteAsync(source, "ROLLBACK", stop.Token).ConfigureAwait(false);
+            await Sql.ExecuteAsync(source, "ROLLBACK", stop.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is NpgsqlException or IOException or OperationCanceledException or PgClusterException)
         {
@@ -241,11 +229,11 @@ internal sealed class TableCopier
 
         // The counter may still hold what an earlier transaction of this session inserted.
         var inserted = $"coalesce(pg_stat_get_xact_tuples_inserted({TableName.Literal(table.Name.Sql)}::regclass), 0)";
-        var before = await SwitchoverSession.ScalarAsync<long>(target, $"SELECT {inserted}", cancellationToken).ConfigureAwait(false);
+        var before = await Sql.ScalarAsync<long>(target, $"SELECT {inserted}", cancellationToken).ConfigureAwait(false);
 
         // The lock on a table in parts is kept: a rewrite of it between two of them would move rows from one to the other.
         await (part.Count == 1 ? SwitchoverSession.LetGoAsync(source, PipeAsync, cancellationToken) : PipeAsync()).ConfigureAwait(false);
-        var rows = await SwitchoverSession.ScalarAsync<long>(
+        var rows = await Sql.ScalarAsync<long>(
             target,
             string.Create(
                 CultureInfo.InvariantCulture,
@@ -255,12 +243,12 @@ internal sealed class TableCopier
                 RETURNING rows
                 """),
             cancellationToken,
-            SwitchoverSession.Parameter("run", run),
-            SwitchoverSession.Parameter("schema", table.Name.Schema),
-            SwitchoverSession.Parameter("name", table.Name.Name)).ConfigureAwait(false);
-        await SwitchoverSession.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
+            ("run", run),
+            ("schema", table.Name.Schema),
+            ("name", table.Name.Name)).ConfigureAwait(false);
+        await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
         meter.Finished(part, rows, bytes);
-        SwitchoverDataLog.PartCopied(_logger, table.Name.ToString(), part.Index + 1, part.Count, rows, bytes);
+        SwitchoverDataLog.PartCopied(logger, table.Name.ToString(), part.Index + 1, part.Count, rows, bytes);
 
         Task PipeAsync() => CopyPipe.RunAsync(
             source, $"COPY {from} TO STDOUT (FORMAT {format})",
@@ -277,13 +265,13 @@ internal sealed class TableCopier
     /// <summary>When the table holds nothing, truncates it here: COPY may then write rows as if vacuumed, which saves the target writing them twice.</summary>
     private static async Task<bool> EmptyAsync(NpgsqlConnection target, TableName table, CancellationToken cancellationToken)
     {
-        await SwitchoverSession.ExecuteAsync(target, $"LOCK TABLE ONLY {table.Sql} IN ACCESS EXCLUSIVE MODE", cancellationToken).ConfigureAwait(false);
-        if (await SwitchoverSession.ScalarAsync<bool>(target, $"SELECT EXISTS (SELECT FROM ONLY {table.Sql})", cancellationToken).ConfigureAwait(false))
+        await Sql.ExecuteAsync(target, $"LOCK TABLE ONLY {table.Sql} IN ACCESS EXCLUSIVE MODE", cancellationToken).ConfigureAwait(false);
+        if (await Sql.ScalarAsync<bool>(target, $"SELECT EXISTS (SELECT FROM ONLY {table.Sql})", cancellationToken).ConfigureAwait(false))
         {
             return false;
         }
 
-        await SwitchoverSession.ExecuteAsync(target, $"TRUNCATE ONLY {table.Sql}", cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(target, $"TRUNCATE ONLY {table.Sql}", cancellationToken).ConfigureAwait(false);
         return true;
     }
 }

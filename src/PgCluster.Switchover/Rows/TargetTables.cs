@@ -36,30 +36,30 @@ internal static class TargetTables
             return;
         }
 
-        var roots = await SwitchoverSession.QueryAsync(
+        var roots = await Sql.QueryAsync(
             target, WholeRoots, row => new TableName(row.GetString(0), row.GetString(1)), cancellationToken,
-            SwitchoverSession.Parameter("schemas", tables.Select(t => t.Schema).ToArray()),
-            SwitchoverSession.Parameter("names", tables.Select(t => t.Name).ToArray())).ConfigureAwait(false);
+            ("schemas", tables.Select(t => t.Schema).ToArray()),
+            ("names", tables.Select(t => t.Name).ToArray())).ConfigureAwait(false);
         var list = string.Join(", ", tables.Select(t => $"ONLY {t.Sql}").Concat(roots.Select(t => t.Sql)));
-        await SwitchoverSession.ExecuteAsync(target, "SAVEPOINT pgcluster_truncate", cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(target, "SAVEPOINT pgcluster_truncate", cancellationToken).ConfigureAwait(false);
         try
         {
-            await SwitchoverSession.ExecuteAsync(target, $"TRUNCATE {list}", cancellationToken).ConfigureAwait(false);
+            await Sql.ExecuteAsync(target, $"TRUNCATE {list}", cancellationToken).ConfigureAwait(false);
         }
         catch (PostgresException e) when (e.SqlState == ForeignKeyInTheWay)
         {
             // A table that is not moved refers to one of these: it keeps its rows, and these lose theirs one by one.
-            await SwitchoverSession.ExecuteAsync(
+            await Sql.ExecuteAsync(
                 target,
                 ["ROLLBACK TO SAVEPOINT pgcluster_truncate", .. tables.Select(t => $"DELETE FROM ONLY {t.Sql}")],
                 cancellationToken).ConfigureAwait(false);
         }
 
-        await SwitchoverSession.ExecuteAsync(target, "RELEASE SAVEPOINT pgcluster_truncate", cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(target, "RELEASE SAVEPOINT pgcluster_truncate", cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Tables that a foreign key of another table refers to: they cannot be truncated alone.</summary>
     internal static async Task<HashSet<TableName>> ReferencedAsync(NpgsqlConnection target, CancellationToken cancellationToken) =>
-        [.. await SwitchoverSession.QueryAsync(target, Referenced, row => new TableName(row.GetString(0), row.GetString(1)), cancellationToken)
+        [.. await Sql.QueryAsync(target, Referenced, row => new TableName(row.GetString(0), row.GetString(1)), cancellationToken)
             .ConfigureAwait(false)];
 }

@@ -61,16 +61,14 @@ internal sealed class SwitchoverGuards
     {
         // The guard's own lock_timeout bounds it; the driver's would cut it short.
         var command = new NpgsqlCommand(this[guard], connection) { CommandTimeout = 0 };
-        await using (command.ConfigureAwait(false))
+        await using var commandGuard = command.ConfigureAwait(false);
+        try
         {
-            try
-            {
-                await command.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
-            }
-            catch (PostgresException exception) when (Explain(exception) is { } known)
-            {
-                throw known;
-            }
+            await command.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (PostgresException exception) when (Explain(exception) is { } known)
+        {
+            throw known;
         }
     }
 
@@ -103,11 +101,10 @@ internal sealed class SwitchoverGuards
         end $guard$
         """);
 
-    private static string Try(string function, long number, string sqlState, string message) => string.Create(
-        CultureInfo.InvariantCulture,
+    private static string Try(string function, long number, string sqlState, string message) => Invariant(
         $"  if not {function}({number}) then raise exception using errcode = '{sqlState}', message = '{message}'; end if;");
 
-    private static string Wait(string function, long number) => string.Create(CultureInfo.InvariantCulture, $"  perform {function}({number});");
+    private static string Wait(string function, long number) => Invariant($"  perform {function}({number});");
 
     private static string State(string condition) => $"""
           select current_state into found from {SwitchoverSql.Schema}.state;

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Npgsql;
 
 namespace PgCluster.Switchover;
@@ -7,45 +6,26 @@ namespace PgCluster.Switchover;
 /// The two databases of a run. One session on the source holds the executor's lock from beginning to end, and fences and flips as well: when it is lost, the
 /// run cannot flip any more, and the server has let the writers go on.
 /// </summary>
-internal sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
+/// <param name="databases">Source and target; in a rollback they have changed places.</param>
+/// <param name="catalog">The source's.</param>
+/// <param name="definition">What is moved; its URIs are those of <paramref name="databases"/>.</param>
+/// <param name="limits">Time limits and lock numbers.</param>
+/// <param name="runId">The run.</param>
+/// <param name="time">The clock.</param>
+internal sealed class SwitchoverSite(
+    SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverDefinition definition, SwitchoverLimits limits, Guid runId, TimeProvider time) : ISwitchoverSite, IFencedSource
 {
     private const string SchemaBefore = $"{CatalogReader.OwnSchema}.schema_before";
 
     // A source that answers again within this time says whether the commit whose answer was lost came to be.
     private static readonly TimeSpan DoubtBudget = TimeSpan.FromSeconds(20);
 
-    private readonly SwitchoverDatabases _databases;
-    private readonly SwitchoverCatalog _catalog;
-    private readonly SwitchoverDefinition _definition;
-    private readonly SwitchoverLimits _limits;
-    private readonly Guid _runId;
-    private readonly TimeProvider _time;
-    private readonly SchemaTransfer _schema;
-    private readonly SchemaWatch _watch;
+    private readonly SchemaTransfer _schema = new SchemaTransfer(databases, definition.Options, null, time);
+    private readonly SchemaWatch _watch = new SchemaWatch(databases.Source, catalog.Outline, definition.Options, time);
     private NpgsqlConnection? _session;
     private WriteFence? _fence;
     private string? _targetMessage;
     private string? _targetDefinition;
-
-    /// <summary>Opens nothing yet.</summary>
-    /// <param name="databases">Source and target; in a rollback they have changed places.</param>
-    /// <param name="catalog">The source's.</param>
-    /// <param name="definition">What is moved; its URIs are those of <paramref name="databases"/>.</param>
-    /// <param name="limits">Time limits and lock numbers.</param>
-    /// <param name="runId">The run.</param>
-    /// <param name="time">The clock.</param>
-    public SwitchoverSite(
-        SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverDefinition definition, SwitchoverLimits limits, Guid runId, TimeProvider time)
-    {
-        _databases = databases;
-        _catalog = catalog;
-        _definition = definition;
-        _limits = limits;
-        _runId = runId;
-        _time = time;
-        _schema = new SchemaTransfer(databases, definition.Options, null, time);
-        _watch = new SchemaWatch(databases.Source, catalog.Outline, definition.Options, time);
-    }
 
     private NpgsqlConnection Session => _session ?? throw new InvalidOperationException("the executor's lock is not held");
 
@@ -54,26 +34,26 @@ internal sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
     /// <inheritdoc/>
     public CancellationToken FenceLost => _fence?.Lost ?? CancellationToken.None;
 
-    private SwitchoverOptions Options => _definition.Options;
+    private SwitchoverOptions Options => definition.Options;
 
     /// <inheritdoc/>
     public async Task<string> LockAsync(CancellationToken cancellationToken)
     {
-        _session = await _databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await new SwitchoverGuards(_limits).HoldAsync(_session, SwitchoverGuard.Session, cancellationToken).ConfigureAwait(false);
+        _session = await databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        await new SwitchoverGuards(limits).HoldAsync(_session, SwitchoverGuard.Session, cancellationToken).ConfigureAwait(false);
         await SwitchoverObjects.MoveAsync(_session, SwitchoverPointer.Idle, SwitchoverPointer.InProgress, cancellationToken).ConfigureAwait(false);
-        await SwitchoverObjects.DefineAsync(_session, _runId, _definition.ToJson(), cancellationToken).ConfigureAwait(false);
-        if (!_definition.Rollback)
+        await SwitchoverObjects.DefineAsync(_session, runId, definition.ToJson(), cancellationToken).ConfigureAwait(false);
+        if (!definition.Rollback)
         {
-            if (await SchemaOutline.SinceKeptAsync(_session, _catalog.Outline, cancellationToken).ConfigureAwait(false) is { NeedsReset: true } changes)
+            if (await SchemaOutline.SinceKeptAsync(_session, catalog.Outline, cancellationToken).ConfigureAwait(false) is { NeedsReset: true } changes)
             {
                 throw changes.ToError();
             }
 
-            await SchemaOutline.KeepAsync(_session, _runId, _catalog.Outline, cancellationToken).ConfigureAwait(false);
+            await SchemaOutline.KeepAsync(_session, runId, catalog.Outline, cancellationToken).ConfigureAwait(false);
         }
 
-        return string.Create(CultureInfo.InvariantCulture, $"lock {_limits.ExecutorLock} held by backend {_session.ProcessID}");
+        return Invariant($"lock {limits.ExecutorLock} held by backend {_session.ProcessID}");
     }
 
     /// <inheritdoc/>
@@ -87,16 +67,9 @@ internal sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         _session = null;
         try
         {
-            var idle = new NpgsqlCommand(
-                "UPDATE pgcluster_switchover.state SET current_state = 'idle', changed_at = clock_timestamp() WHERE current_state = 'in_progress' AND run_id = $1", session)
-            {
-                Parameters = { new NpgsqlParameter<Guid> { TypedValue = _runId } },
-            };
-            await using (idle.ConfigureAwait(false))
-            {
-                return await idle.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false) == 1
-                    ? "the source stays in charge and is marked as idle" : "the target is in charge";
-            }
+            var idle = $"UPDATE pgcluster_switchover.state SET current_state = 'idle', changed_at = clock_timestamp() WHERE current_state = 'in_progress' AND run_id = '{runId}'";
+            return await Sql.ExecuteAsync(session, idle, cancellationToken).ConfigureAwait(false) == 1
+                ? "the source stays in charge and is marked as idle" : "the target is in charge";
         }
         catch (Exception e) when (e is NpgsqlException or InvalidOperationException)
         {
@@ -105,10 +78,10 @@ internal sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         finally
         {
             // At once: a session that is closed lets go a moment later, and the next run may be there before.
-            await Sql.ExecuteAsync(session, "SELECT pg_advisory_unlock_all()", cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await ((Task)Sql.ExecuteAsync(session, "SELECT pg_advisory_unlock_all()", cancellationToken)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
             // Closed for good: a pooled one would keep the guard's time limits.
-            _databases.Source.Clear();
+            databases.Source.Clear();
             await session.DisposeAsync().ConfigureAwait(false);
         }
     }
@@ -118,18 +91,18 @@ internal sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         _watch.DuringAsync(token => SwitchoverSession.GuardAsync("A statement", () => run(token)), cancellationToken);
 
     /// <inheritdoc/>
-    public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => DatabaseSettings.BringAsync(_databases, cancellationToken);
+    public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => DatabaseSettings.BringAsync(databases, cancellationToken);
 
     /// <inheritdoc/>
-    public Task<string> AnalyzeAsync(CancellationToken cancellationToken) => TargetStatistics.GatherAsync(_databases, _catalog, Options, cancellationToken);
+    public Task<string> AnalyzeAsync(CancellationToken cancellationToken) => TargetStatistics.GatherAsync(databases, catalog, Options, cancellationToken);
 
     /// <inheritdoc/>
     public async Task<string> BringSchemaAsync(CancellationToken cancellationToken)
     {
         // It came over whole or not at all, so one look tells what an interrupted run has done.
-        var target = await CatalogReader.ReadAsync(_databases.Target, Options, cancellationToken).ConfigureAwait(false);
+        var target = await CatalogReader.ReadAsync(databases.Target, Options, cancellationToken).ConfigureAwait(false);
         var there = target.Tables.Select(t => t.Name).ToHashSet();
-        return _catalog.Tables.Count > 0 && _catalog.Tables.All(t => there.Contains(t.Name))
+        return catalog.Tables.Count > 0 && catalog.Tables.All(t => there.Contains(t.Name))
             ? "brought over before"
             : await BringSchemaFirstAsync(cancellationToken).ConfigureAwait(false);
     }
@@ -138,21 +111,21 @@ internal sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
     /// <param name="cancellationToken">Ends the wait.</param>
     public async Task ClearTargetAsync(CancellationToken cancellationToken)
     {
-        if (await Sql.ScalarAsync(_databases.Target, $"SELECT to_regclass('{SchemaBefore}')::text", cancellationToken).ConfigureAwait(false) is not null)
+        if (await Sql.ScalarAsync(databases.Target, $"SELECT to_regclass('{SchemaBefore}')::text", cancellationToken).ConfigureAwait(false) is not null)
         {
-            var before = await Sql.ListAsync(_databases.Target, $"SELECT object FROM {SchemaBefore}", cancellationToken).ConfigureAwait(false);
-            using (var schema = new SchemaTransfer(_databases, Options, new SchemaInventory(before), _time))
+            var before = await Sql.ListAsync(databases.Target, $"SELECT object FROM {SchemaBefore}", cancellationToken).ConfigureAwait(false);
+            using (var schema = new SchemaTransfer(databases, Options, new SchemaInventory(before), time))
             {
                 await schema.UndoAsync(cancellationToken).ConfigureAwait(false);
             }
 
-            await Sql.ExecuteAsync(_databases.Target, $"DROP TABLE IF EXISTS {SchemaBefore}", cancellationToken).ConfigureAwait(false);
+            await Sql.ExecuteAsync(databases.Target, $"DROP TABLE IF EXISTS {SchemaBefore}", cancellationToken).ConfigureAwait(false);
             return;
         }
 
-        var there = await CatalogReader.ReadAsync(_databases.Target, Options, cancellationToken).ConfigureAwait(false);
-        var ours = _catalog.Tables.Select(t => t.Name).ToHashSet();
-        var target = await _databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var there = await CatalogReader.ReadAsync(databases.Target, Options, cancellationToken).ConfigureAwait(false);
+        var ours = catalog.Tables.Select(t => t.Name).ToHashSet();
+        var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = target.ConfigureAwait(false);
         await SwitchoverSession.BeginApplyAsync(target, durable: true, cancellationToken).ConfigureAwait(false);
         await TargetTables.TruncateAsync(target, [.. there.Tables.Select(t => t.Name).Where(ours.Contains)], cancellationToken).ConfigureAwait(false);
@@ -165,13 +138,13 @@ internal sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
 
     /// <inheritdoc/>
     public Task<string> VerifyAsync(Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken) =>
-        new LiveVerification(this, _databases, Options, _time).RunAsync(_catalog.Tables, drain, cancellationToken);
+        new LiveVerification(this, databases, Options, time).RunAsync(catalog.Tables, drain, cancellationToken);
 
     /// <inheritdoc/>
     public async Task<string> FenceAsync(CancellationToken cancellationToken)
     {
-        _fence = await WriteFence.AcquireAsync(Session, _catalog.Tables, _limits, _time, cancellationToken).ConfigureAwait(false);
-        return $"{_catalog.Tables.Count} tables locked";
+        _fence = await WriteFence.AcquireAsync(Session, catalog.Tables, limits, time, cancellationToken).ConfigureAwait(false);
+        return $"{catalog.Tables.Count} tables locked";
     }
 
     /// <inheritdoc/>
@@ -192,29 +165,29 @@ internal sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
     /// <inheritdoc/>
     public async Task<string> CopySequencesAsync(CancellationToken cancellationToken)
     {
-        var target = await _databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = target.ConfigureAwait(false);
-        await Fence.UseAsync(source => SequenceSync.CopyAsync(source, target, _catalog.Sequences, cancellationToken)).ConfigureAwait(false);
-        return $"{_catalog.Sequences.Count} sequences";
+        await Fence.UseAsync(source => SequenceSync.CopyAsync(source, target, catalog.Sequences, cancellationToken)).ConfigureAwait(false);
+        return $"{catalog.Sequences.Count} sequences";
     }
 
     /// <inheritdoc/>
     public async Task<string> OpenTargetAsync(CancellationToken cancellationToken)
     {
-        var target = await _databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = target.ConfigureAwait(false);
         var before = await SwitchoverObjects.ReadAsync(target, cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "BEGIN", cancellationToken).ConfigureAwait(false);
         if (before?.Pointer == SwitchoverPointer.UseNextDb)
         {
-            _targetMessage = RefusalFor(_databases.SourceUri.ToString());
+            _targetMessage = RefusalFor(databases.SourceUri.ToString());
             _targetDefinition = before.Definition;
             await NewTableRefusal.EndAsync(target, cancellationToken).ConfigureAwait(false);
             await WriteFence.OpenAsync(target, cancellationToken).ConfigureAwait(false);
             await SwitchoverObjects.MoveAsync(target, SwitchoverPointer.UseNextDb, SwitchoverPointer.Idle, cancellationToken).ConfigureAwait(false);
         }
 
-        await SwitchoverObjects.DefineAsync(target, _runId, (_definition with { Arrived = true }).ToJson(), cancellationToken).ConfigureAwait(false);
+        await SwitchoverObjects.DefineAsync(target, runId, (definition with { Arrived = true }).ToJson(), cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
         return _targetMessage is null ? "it takes writes" : "it takes writes again";
     }
@@ -227,13 +200,13 @@ internal sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
             return "nobody was sent there";
         }
 
-        var target = await _databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = target.ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "BEGIN", cancellationToken).ConfigureAwait(false);
         await NewTableRefusal.BeginAsync(target, Options, message, cancellationToken).ConfigureAwait(false);
-        await WriteFence.CloseAsync(target, _catalog.Tables, message, cancellationToken).ConfigureAwait(false);
+        await WriteFence.CloseAsync(target, catalog.Tables, message, cancellationToken).ConfigureAwait(false);
         await SwitchoverObjects.MoveAsync(target, SwitchoverPointer.Idle, SwitchoverPointer.UseNextDb, cancellationToken).ConfigureAwait(false);
-        await SwitchoverObjects.DefineAsync(target, _runId, _targetDefinition, cancellationToken).ConfigureAwait(false);
+        await SwitchoverObjects.DefineAsync(target, runId, _targetDefinition, cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
         return "it refuses writes again";
     }
@@ -244,9 +217,9 @@ internal sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         var fence = Fence;
         try
         {
-            var message = RefusalFor(_databases.TargetUri.ToString());
+            var message = RefusalFor(databases.TargetUri.ToString());
             await fence.UseAsync(source => NewTableRefusal.BeginAsync(source, Options, message, cancellationToken)).ConfigureAwait(false);
-            await fence.FlipAsync(_runId, message, source => _watch.RequireUnchangedAsync(source, cancellationToken), cancellationToken).ConfigureAwait(false);
+            await fence.FlipAsync(runId, message, source => _watch.RequireUnchangedAsync(source, cancellationToken), cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is NpgsqlException or OperationCanceledException or InvalidOperationException or TimeoutException)
         {
@@ -255,7 +228,7 @@ internal sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
         }
 
         _fence = null;
-        return $"{_databases.SourceUri} refuses writes, {_databases.TargetUri} is in charge";
+        return $"{databases.SourceUri} refuses writes, {databases.TargetUri} is in charge";
     }
 
     /// <inheritdoc/>
@@ -270,18 +243,10 @@ internal sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
     {
         // Kept on the target, so that whoever resets the switchover knows what was there before.
         var before = await _schema.LookAsync(cancellationToken).ConfigureAwait(false);
-        var target = await _databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using (target.ConfigureAwait(false))
-        {
-            var keep = new NpgsqlCommand(
-                $"DROP TABLE IF EXISTS {SchemaBefore}; CREATE TABLE {SchemaBefore} (object text NOT NULL); INSERT INTO {SchemaBefore} SELECT unnest(@objects)", target)
-            {
-                Parameters = { new NpgsqlParameter<string[]>("objects", [.. before.Objects]) },
-            };
-            await using var guard = keep.ConfigureAwait(false);
-            await keep.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
-        }
-
+        await Sql.ExecuteAsync(
+            databases.Target,
+            $"DROP TABLE IF EXISTS {SchemaBefore}; CREATE TABLE {SchemaBefore} (object text NOT NULL); INSERT INTO {SchemaBefore} SELECT unnest(@objects)",
+            cancellationToken, ("objects", before.Objects.ToArray())).ConfigureAwait(false);
         return await _schema.PreDataAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -290,24 +255,24 @@ internal sealed class SwitchoverSite : ISwitchoverSite, IFencedSource
     /// <summary>The commit failed, or only its answer did: the pointer itself says which.</summary>
     private async Task SettleDoubtAsync(Exception cause)
     {
-        var began = _time.GetTimestamp();
+        var began = time.GetTimestamp();
         while (true)
         {
             try
             {
-                var connection = await _databases.Source.OpenConnectionAsync(CancellationToken.None).ConfigureAwait(false);
+                var connection = await databases.Source.OpenConnectionAsync(CancellationToken.None).ConfigureAwait(false);
                 await using var guard = connection.ConfigureAwait(false);
                 var row = await SwitchoverObjects.ReadAsync(connection, CancellationToken.None).ConfigureAwait(false);
-                if (row is { Pointer: SwitchoverPointer.UseNextDb } && row.RunId == _runId)
+                if (row is { Pointer: SwitchoverPointer.UseNextDb } && row.RunId == runId)
                 {
                     return;
                 }
 
                 throw new PgClusterException(Reason.PlanStale, $"the pointer was not flipped: {cause.Message}", cause);
             }
-            catch (Exception e) when (e is NpgsqlException or TimeoutException && _time.GetElapsedTime(began) < DoubtBudget)
+            catch (Exception e) when (e is NpgsqlException or TimeoutException && time.GetElapsedTime(began) < DoubtBudget)
             {
-                await Task.Delay(TimeSpan.FromMilliseconds(200), _time, CancellationToken.None).ConfigureAwait(false);
+                await Task.Delay(TimeSpan.FromMilliseconds(200), time, CancellationToken.None).ConfigureAwait(false);
             }
         }
     }

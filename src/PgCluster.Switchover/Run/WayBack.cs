@@ -12,7 +12,7 @@ internal static class WayBack
     public static async Task<IReadOnlySet<uint>> ReadTablesAsync(NpgsqlConnection connection, Guid runId, CancellationToken cancellationToken)
     {
         var links = RunLinks.Of(runId);
-        return (await SwitchoverSession.QueryAsync(
+        return (await Sql.QueryAsync(
             connection,
             $"""
             SELECT r.prrelid FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid
@@ -24,16 +24,15 @@ internal static class WayBack
     }
 
     /// <summary>Whether the database that was left can still hold what the one in charge has.</summary>
-    /// <param name="databases">Both.</param>
-    /// <param name="fromTarget">True when the target is in charge.</param>
+    /// <param name="databases">Its source is in charge.</param>
     /// <param name="options">What is moved.</param>
     /// <param name="runId">The run that led there.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     public static Task<IReadOnlyList<PreflightCheck>> CheckAsync(
-        SwitchoverDatabases databases, bool fromTarget, SwitchoverOptions options, Guid runId, CancellationToken cancellationToken) =>
+        SwitchoverDatabases databases, SwitchoverOptions options, Guid runId, CancellationToken cancellationToken) =>
         SwitchoverSession.GuardAsync("Comparing the schemas", async () =>
         {
-            var (now, old) = fromTarget ? (databases.Target, databases.Source) : (databases.Source, databases.Target);
+            var (now, old) = (databases.Source, databases.Target);
             var connection = await now.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
             await using var guard = connection.ConfigureAwait(false);
             return SwitchoverPreflight.OfWayBack(

@@ -1,4 +1,3 @@
-using System.Globalization;
 using Npgsql;
 
 namespace PgCluster.Switchover;
@@ -74,18 +73,10 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
     {
         await StandStillAsync().ConfigureAwait(false);
         await RefuseAsync(_connection, _relations, message, cancellationToken).ConfigureAwait(false);
-        var flip = new NpgsqlCommand(
-            "UPDATE pgcluster_switchover.state SET current_state = 'use_next_db', changed_at = clock_timestamp() WHERE current_state = 'in_progress' AND run_id = $1",
-            _connection)
+        var flip = $"UPDATE pgcluster_switchover.state SET current_state = 'use_next_db', changed_at = clock_timestamp() WHERE current_state = 'in_progress' AND run_id = '{runId}'";
+        if (await Sql.ExecuteAsync(_connection, flip, cancellationToken).ConfigureAwait(false) != 1)
         {
-            Parameters = { new NpgsqlParameter<Guid> { TypedValue = runId } },
-        };
-        await using (flip.ConfigureAwait(false))
-        {
-            if (await flip.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false) != 1)
-            {
-                throw new PgClusterException(Reason.PlanStale, "the source's pointer is no longer in progress for this run: it was reset meanwhile");
-            }
+            throw new PgClusterException(Reason.PlanStale, "the source's pointer is no longer in progress for this run: it was reset meanwhile");
         }
 
         await last(_connection).ConfigureAwait(false);
@@ -166,25 +157,14 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
     private static async Task<IReadOnlyList<string>> WithParentsAsync(
         NpgsqlConnection connection, IReadOnlyList<SwitchoverTable> tables, CancellationToken cancellationToken)
     {
-        var command = new NpgsqlCommand(
+        var parents = await Sql.QueryAsync(
+            connection,
             """
-            SELECT DISTINCT format('%I.%I', n.nspname, c.relname) FROM unnest($1) AS leaf, pg_partition_ancestors(to_regclass(leaf)) AS a (relid)
+            SELECT DISTINCT format('%I.%I', n.nspname, c.relname) FROM unnest(@leaves) AS leaf, pg_partition_ancestors(to_regclass(leaf)) AS a (relid)
             JOIN pg_class c ON c.oid = a.relid JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'p'
             """,
-            connection)
-        {
-            Parameters = { new NpgsqlParameter<string[]> { TypedValue = [.. tables.Where(t => t.IsPartition).Select(t => t.Name.Sql)] } },
-        };
-        await using var guard = command.ConfigureAwait(false);
-        var relations = tables.Select(t => t.Name.Sql).ToList();
-        var reader = await command.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
-        await using var readerGuard = reader.ConfigureAwait(false);
-        while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
-        {
-            relations.Add(reader.GetString(0));
-        }
-
-        return relations;
+            row => row.GetString(0), cancellationToken, ("leaves", tables.Where(t => t.IsPartition).Select(t => t.Name.Sql).ToArray())).ConfigureAwait(false);
+        return [.. tables.Select(t => t.Name.Sql), .. parents];
     }
 
     private static async Task RefuseAsync(NpgsqlConnection connection, IReadOnlyList<string> relations, string message, CancellationToken cancellationToken)
@@ -244,7 +224,7 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
             {
                 await Sql.ExecuteAsync(
                     _connection,
-                    string.Create(CultureInfo.InvariantCulture, $"SAVEPOINT fence; SET LOCAL lock_timeout = {patience.TotalMilliseconds:0}; {lockAll}"),
+                    Invariant($"SAVEPOINT fence; SET LOCAL lock_timeout = {patience.TotalMilliseconds:0}; {lockAll}"),
                     cancellationToken).ConfigureAwait(false);
                 return;
             }
@@ -257,8 +237,7 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
             {
                 throw new PgClusterException(
                     Reason.BlockedBySessions,
-                    string.Create(
-                        CultureInfo.InvariantCulture,
+                    Invariant(
                         $"the tables could not be locked against writes within {lockTimeout.TotalSeconds:0.###} s: a transaction holds on to one of them"), e);
             }
         }

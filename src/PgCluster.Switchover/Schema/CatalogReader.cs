@@ -1,4 +1,3 @@
-using System.Globalization;
 using Npgsql;
 
 namespace PgCluster.Switchover;
@@ -128,47 +127,25 @@ internal static class CatalogReader
         await using var transactionGuard = transaction.ConfigureAwait(false);
 
         // Types and expressions are printed with a schema unless the role's search_path shows it: two roles would see two texts.
-        var pin = new NpgsqlCommand("SET LOCAL search_path = pg_catalog; SET LOCAL jit = off", connection, transaction);
-        await using (pin.ConfigureAwait(false))
+        await Sql.ExecuteAsync(connection, "SET LOCAL search_path = pg_catalog; SET LOCAL jit = off", cancellationToken).ConfigureAwait(false);
+        var columns = (await ListAsync(Columns, row => (Table: row.GetFieldValue<uint>(0), Column: new SwitchoverColumn(
+            row.GetString(1), row.GetString(2), row.GetBoolean(3), row.GetBoolean(4), row.GetString(5), row.GetString(6), row.GetString(7),
+            row.GetBoolean(8)))).ConfigureAwait(false)).ToLookup(c => c.Table, c => c.Column);
+        var tables = await ListAsync(Tables, row => new SwitchoverTable
         {
-            await pin.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
-        }
-
-        var columns = new Dictionary<uint, List<SwitchoverColumn>>();
-        await foreach (var row in RowsAsync(connection, Columns, options, cancellationToken).ConfigureAwait(false))
-        {
-            var oid = row.GetFieldValue<uint>(0);
-            if (!columns.TryGetValue(oid, out var list))
-            {
-                columns.Add(oid, list = []);
-            }
-
-            list.Add(new SwitchoverColumn(
-                row.GetString(1), row.GetString(2), row.GetBoolean(3), row.GetBoolean(4), row.GetString(5), row.GetString(6), row.GetString(7),
-                row.GetBoolean(8)));
-        }
-
-        var tables = new List<SwitchoverTable>();
-        await foreach (var row in RowsAsync(connection, Tables, options, cancellationToken).ConfigureAwait(false))
-        {
-            var oid = row.GetFieldValue<uint>(0);
-            tables.Add(new SwitchoverTable
-            {
-                Oid = oid,
-                Name = new TableName(row.GetString(1), row.GetString(2)),
-                ReplicaIdentity = row.GetString(3)[0],
-                Unlogged = row.GetBoolean(4),
-                IsPartition = row.GetBoolean(5),
-                EstimatedRows = row.GetInt64(6),
-                Bytes = row.GetInt64(7),
-                Pages = row.GetInt64(8),
-                Key = row.GetFieldValue<string[]>(9),
-                PartitionBound = row.GetString(10),
-                KeyOperatorSchemas = row.GetFieldValue<string[]>(11),
-                Columns = columns.TryGetValue(oid, out var list) ? list : [],
-            });
-        }
-
+            Oid = row.GetFieldValue<uint>(0),
+            Name = Name(row, 1),
+            ReplicaIdentity = row.GetString(3)[0],
+            Unlogged = row.GetBoolean(4),
+            IsPartition = row.GetBoolean(5),
+            EstimatedRows = row.GetInt64(6),
+            Bytes = row.GetInt64(7),
+            Pages = row.GetInt64(8),
+            Key = row.GetFieldValue<string[]>(9),
+            PartitionBound = row.GetString(10),
+            KeyOperatorSchemas = row.GetFieldValue<string[]>(11),
+            Columns = [.. columns[row.GetFieldValue<uint>(0)]],
+        }).ConfigureAwait(false);
         var sequences = await ListAsync(
             Sequences, row => new SwitchoverSequence(Name(row), row.GetInt64(2), row.GetInt64(3), row.GetInt64(4), row.GetBoolean(5))).ConfigureAwait(false);
         var parents = await ListAsync(Parents, row => Name(row)).ConfigureAwait(false);
@@ -187,23 +164,7 @@ internal static class CatalogReader
             Enums = await ListAsync(Enums, row => new SwitchoverEnum(Name(row), row.GetFieldValue<string[]>(2))).ConfigureAwait(false),
         };
 
-        async Task<List<T>> ListAsync<T>(string sql, Func<NpgsqlDataReader, T> read)
-        {
-            var list = new List<T>();
-            await foreach (var row in RowsAsync(connection, sql, options, cancellationToken).ConfigureAwait(false))
-            {
-                list.Add(read(row));
-            }
-
-            return list;
-        }
-    }
-
-    /// <summary>Gives a statement the parameters of <see cref="Wanted"/>.</summary>
-    internal static void AddParameters(NpgsqlCommand command, SwitchoverOptions options)
-    {
-        command.Parameters.AddWithValue("schemas", options.Schemas.ToArray());
-        command.Parameters.AddWithValue("excluded", options.ExcludedTables.Select(ToLike).ToArray());
+        Task<List<T>> ListAsync<T>(string sql, Func<NpgsqlDataReader, T> read) => Sql.QueryAsync(connection, WithValues(sql, options), read, cancellationToken);
     }
 
     /// <summary>A statement with the parameters of <see cref="Wanted"/> written into it.</summary>
@@ -216,26 +177,11 @@ internal static class CatalogReader
 
     private static TableName Name(NpgsqlDataReader row, int column = 0) => new(row.GetString(column), row.GetString(column + 1));
 
-    private static async IAsyncEnumerable<NpgsqlDataReader> RowsAsync(
-        NpgsqlConnection connection, string sql, SwitchoverOptions options,
-        [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellationToken)
-    {
-        var command = new NpgsqlCommand(sql, connection);
-        await using var commandGuard = command.ConfigureAwait(false);
-        AddParameters(command, options);
-        var reader = await command.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
-        await using var readerGuard = reader.ConfigureAwait(false);
-        while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
-        {
-            yield return reader;
-        }
-    }
-
     private static string ToLike(string wildcard) => string.Concat(wildcard.Select(c => c switch
     {
         '*' => "%",
         '?' => "_",
-        '%' or '_' or '\\' => string.Create(CultureInfo.InvariantCulture, $"\\{c}"),
+        '%' or '_' or '\\' => Invariant($"\\{c}"),
         _ => c.ToString(),
     }));
 }

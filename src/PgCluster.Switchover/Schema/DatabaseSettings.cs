@@ -42,7 +42,7 @@ internal static class DatabaseSettings
         var connection = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
         await SwitchoverSession.BeginReadAsync(connection, snapshot: null, readOnly: true, cancellationToken).ConfigureAwait(false);
-        return await SwitchoverSession.QueryAsync(
+        return await Sql.QueryAsync(
             connection, All, row => new DatabaseSetting(row.GetString(1), row.GetString(2), row.GetString(3)), cancellationToken).ConfigureAwait(false);
     }
 

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace PgCluster.Switchover;
 
 /// <summary>Compares what is moved on both sides. Pure.</summary>
@@ -199,10 +197,10 @@ internal static class SchemaComparison
     private static string Nullability(SwitchoverColumn column) => column.NotNull ? "NOT NULL" : "nullable";
 
     private static string Range(SwitchoverSequence sequence) =>
-        string.Create(CultureInfo.InvariantCulture, $"{sequence.Minimum} to {sequence.Maximum}");
+        Invariant($"{sequence.Minimum} to {sequence.Maximum}");
 
     private static string Step(SwitchoverSequence sequence) =>
-        string.Create(CultureInfo.InvariantCulture, $"{sequence.Increment}{(sequence.Cycle ? " in a cycle" : "")}");
+        Invariant($"{sequence.Increment}{(sequence.Cycle ? " in a cycle" : "")}");
 }
 
 /// <summary>Something that is not on the target as it is on the source.</summary>

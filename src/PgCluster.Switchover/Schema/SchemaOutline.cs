@@ -48,12 +48,12 @@ internal static class SchemaOutline
 
     /// <summary>The objects as they are now; in a transaction whose search_path is pg_catalog.</summary>
     internal static Task<List<SchemaObject>> ReadAsync(NpgsqlConnection connection, SwitchoverOptions options, CancellationToken cancellationToken) =>
-        SwitchoverSession.QueryAsync(connection, CatalogReader.WithValues(Objects, options), Read, cancellationToken);
+        Sql.QueryAsync(connection, CatalogReader.WithValues(Objects, options), Read, cancellationToken);
 
     /// <summary>What has changed since the database's run last began; null when nothing has, or no run has kept an outline.</summary>
     internal static async Task<SchemaChanges?> SinceKeptAsync(NpgsqlConnection connection, IReadOnlyList<SchemaObject> now, CancellationToken cancellationToken) =>
         await Sql.ScalarAsync(connection, $"SELECT 1 WHERE has_table_privilege(to_regclass('{Kept}'), 'SELECT')", cancellationToken).ConfigureAwait(false) is not null
-        && await SwitchoverSession.QueryAsync(
+        && await Sql.QueryAsync(
             connection, $"SELECT name, digest, shapes_rows FROM {Kept} JOIN {CatalogReader.OwnSchema}.state USING (run_id)", Read,
             cancellationToken).ConfigureAwait(false) is { Count: > 0 } kept
             ? SchemaChanges.Between(kept, now)
@@ -61,17 +61,17 @@ internal static class SchemaOutline
 
     /// <summary>Keeps it, in place of any other.</summary>
     internal static Task KeepAsync(NpgsqlConnection connection, Guid run, IReadOnlyList<SchemaObject> outline, CancellationToken cancellationToken) =>
-        SwitchoverSession.QueryAsync(
+        Sql.ExecuteAsync(
             connection,
             $"""
             DROP TABLE IF EXISTS {Kept}; CREATE TABLE {Kept} (run_id uuid, name text, digest text, shapes_rows boolean);
             INSERT INTO {Kept} SELECT @run, * FROM unnest(@names, @digests, @shapes)
             """,
-            _ => 0, cancellationToken,
-            SwitchoverSession.Parameter("run", run),
-            SwitchoverSession.Parameter("names", outline.Select(o => o.Name).ToArray()),
-            SwitchoverSession.Parameter("digests", outline.Select(o => o.Digest).ToArray()),
-            SwitchoverSession.Parameter("shapes", outline.Select(o => o.ShapesRows).ToArray()));
+            cancellationToken,
+            ("run", run),
+            ("names", outline.Select(o => o.Name).ToArray()),
+            ("digests", outline.Select(o => o.Digest).ToArray()),
+            ("shapes", outline.Select(o => o.ShapesRows).ToArray()));
 
     private static SchemaObject Read(NpgsqlDataReader row) => new(row.GetString(0), row.GetString(1), row.GetBoolean(2));
 }

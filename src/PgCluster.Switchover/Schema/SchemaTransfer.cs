@@ -1,4 +1,3 @@
-using System.Globalization;
 using Npgsql;
 
 namespace PgCluster.Switchover;
@@ -7,7 +6,12 @@ namespace PgCluster.Switchover;
 /// Brings the schema over with pg_dump and pg_restore: tables before the copy, and what slows it down or stands in its way after it. Publications and
 /// subscriptions stay behind, and everything comes to lie in the default tablespace.
 /// </summary>
-internal sealed class SchemaTransfer : IDisposable
+/// <param name="databases">Source and target.</param>
+/// <param name="options">What is moved.</param>
+/// <param name="before">What an interrupted run had kept; null for a new one.</param>
+/// <param name="time">Measures.</param>
+internal sealed class SchemaTransfer(
+    SwitchoverDatabases databases, SwitchoverOptions options, SchemaInventory? before, TimeProvider time) : IDisposable
 {
     // Entries that make one object each, by the catalog that the object is in; a second run leaves out those that are there.
     private static readonly Dictionary<int, string> MadeOnce = new()
@@ -66,33 +70,17 @@ internal sealed class SchemaTransfer : IDisposable
         "foreign table", "event trigger", "operator family", "operator class", "composite type", "statistics object",
     ];
 
-    private readonly SwitchoverDatabases _databases;
-    private readonly SwitchoverOptions _options;
-    private readonly TimeProvider _time;
     private string? _directory;
 
-    /// <summary>Does nothing yet.</summary>
-    /// <param name="databases">Source and target.</param>
-    /// <param name="options">What is moved.</param>
-    /// <param name="before">What an interrupted run had kept; null for a new one.</param>
-    /// <param name="time">Measures.</param>
-    public SchemaTransfer(SwitchoverDatabases databases, SwitchoverOptions options, SchemaInventory? before, TimeProvider time)
-    {
-        _databases = databases;
-        _options = options;
-        Before = before;
-        _time = time;
-    }
-
     /// <summary>What the target held before anything was brought over; null until <see cref="PreDataAsync"/> has looked.</summary>
-    public SchemaInventory? Before { get; private set; }
+    public SchemaInventory? Before { get; private set; } = before;
 
     private string Archive => Path.Combine(_directory ??= Directory.CreateTempSubdirectory("pgcluster-schema-").FullName, "schema.dump");
 
     /// <summary>Looks at what the target holds; to be kept before <see cref="PreDataAsync"/> is called, so that another process can undo it.</summary>
     /// <param name="cancellationToken">Ends the wait.</param>
     public async Task<SchemaInventory> LookAsync(CancellationToken cancellationToken) =>
-        Before ??= new SchemaInventory(await NamesAsync(_databases.Target, Inventory, cancellationToken).ConfigureAwait(false));
+        Before ??= new SchemaInventory(await NamesAsync(databases.Target, Inventory, cancellationToken).ConfigureAwait(false));
 
     /// <summary>Reads the source's schema and makes everything rows need: schemas, types, functions, tables, sequences. All of it or nothing.</summary>
     /// <param name="cancellationToken">Ends it.</param>
@@ -101,44 +89,44 @@ internal sealed class SchemaTransfer : IDisposable
     /// pg_dump or pg_restore refused; <see cref="Reason.PostgresUnavailable"/>: a server did.</exception>
     public async Task<string> PreDataAsync(CancellationToken cancellationToken)
     {
-        var began = _time.GetTimestamp();
+        var began = time.GetTimestamp();
         await LookAsync(cancellationToken).ConfigureAwait(false);
         var tool = await DumpAsync(cancellationToken).ConfigureAwait(false);
-        foreach (var statement in await NamesAsync(_databases.Source, CatalogReader.WithValues(ExtensionSchemas, _options), cancellationToken).ConfigureAwait(false))
+        foreach (var statement in await NamesAsync(databases.Source, CatalogReader.WithValues(ExtensionSchemas, options), cancellationToken).ConfigureAwait(false))
         {
-            await NamesAsync(_databases.Target, statement, cancellationToken).ConfigureAwait(false);
+            await NamesAsync(databases.Target, statement, cancellationToken).ConfigureAwait(false);
         }
 
         // Of a whole database pg_dump does not make public, but gives it its owner.
         var entries = await EntriesAsync(tool, ["--section=pre-data"], cancellationToken).ConfigureAwait(false);
         var there = await ThereAsync(
-            [.. entries.Where(e => e.Is("SCHEMA") && (_options.Schemas.Count > 0 || !e.Is("SCHEMA - public")))], Inventory, cancellationToken).ConfigureAwait(false);
+            [.. entries.Where(e => e.Is("SCHEMA") && (options.Schemas.Count > 0 || !e.Is("SCHEMA - public")))], Inventory, cancellationToken).ConfigureAwait(false);
         await RestoreAsync(tool, [.. entries.Except(there).Where(e => !e.MayFail)], ["--single-transaction"], cancellationToken).ConfigureAwait(false);
-        return Text($"tables and types brought over with pg_dump {tool.Major} in {_time.GetElapsedTime(began).TotalSeconds:0.0} s");
+        return Invariant($"tables and types brought over with pg_dump {tool.Major} in {time.GetElapsedTime(began).TotalSeconds:0.0} s");
     }
 
     /// <summary>Makes indexes, keys, constraints, triggers and foreign keys. Can be repeated: what is there is left out.</summary>
     /// <inheritdoc cref="PreDataAsync"/>
     public async Task<string> PostDataAsync(CancellationToken cancellationToken)
     {
-        var began = _time.GetTimestamp();
+        var began = time.GetTimestamp();
         var tool = _directory is not null && File.Exists(Archive)
             ? await FindToolAsync(cancellationToken).ConfigureAwait(false)
             : await DumpAsync(cancellationToken).ConfigureAwait(false);
         var (missing, left) = await MissingAsync(tool, cancellationToken).ConfigureAwait(false);
         try
         {
-            await RestoreAsync(tool, missing, ["--exit-on-error", Text($"--jobs={_options.Jobs}")], cancellationToken).ConfigureAwait(false);
+            await RestoreAsync(tool, missing, ["--exit-on-error", Invariant($"--jobs={options.Jobs}")], cancellationToken).ConfigureAwait(false);
         }
-        catch (PgClusterException) when (_options.Jobs > 1)
+        catch (PgClusterException) when (options.Jobs > 1)
         {
             // Workers can deadlock with each other: an index being attached to a partitioned one, and a foreign key. One alone cannot, and meets any other error again.
             var (rest, _) = await MissingAsync(tool, cancellationToken).ConfigureAwait(false);
             await RestoreAsync(tool, rest, ["--exit-on-error"], cancellationToken).ConfigureAwait(false);
         }
 
-        var said = Text($"{missing.Count} indexes, constraints and triggers made in {_time.GetElapsedTime(began).TotalSeconds:0.0} s")
-            + (left > 0 ? Text($", {left} were there") : "");
+        var said = Invariant($"{missing.Count} indexes, constraints and triggers made in {time.GetElapsedTime(began).TotalSeconds:0.0} s")
+            + (left > 0 ? Invariant($", {left} were there") : "");
         try
         {
             await RestoreAsync(tool, (await EntriesAsync(tool, [], cancellationToken).ConfigureAwait(false)).FindAll(e => e.MayFail), [], cancellationToken).ConfigureAwait(false);
@@ -160,24 +148,19 @@ internal sealed class SchemaTransfer : IDisposable
             return "nothing had been brought over";
         }
 
-        var now = await NamesAsync(_databases.Target, Inventory, cancellationToken).ConfigureAwait(false);
+        var now = await NamesAsync(databases.Target, Inventory, cancellationToken).ConfigureAwait(false);
         string[] unknown = before.Objects.Contains(WithPartitioned)
             ? []
-            : [WithPartitioned, .. await NamesAsync(_databases.Target, Partitioned, cancellationToken).ConfigureAwait(false)];
+            : [WithPartitioned, .. await NamesAsync(databases.Target, Partitioned, cancellationToken).ConfigureAwait(false)];
         string[] made = [.. now.Except(before.Objects).Except(unknown).OrderBy(DropOrder).ThenBy(o => o, StringComparer.Ordinal)];
-        var connection = await SwitchoverErrors.GuardAsync(
-            "the target does not answer", () => _databases.Target.OpenConnectionAsync(cancellationToken).AsTask()).ConfigureAwait(false);
-        await using var connectionGuard = connection.ConfigureAwait(false);
         foreach (var name in made)
         {
             // One at a time: a transaction over thousands of tables would need as many locks.
-            var command = new NpgsqlCommand(DropStatement(name), connection);
-            await using var commandGuard = command.ConfigureAwait(false);
-            await SwitchoverErrors.GuardAsync($"{name} could not be removed from the target", () => command.ExecuteNonQueryAsync(cancellationToken))
-                .ConfigureAwait(false);
+            await SwitchoverSession.GuardAsync(
+                $"Removing {name} from the target", () => Sql.ExecuteAsync(databases.Target, DropStatement(name), cancellationToken)).ConfigureAwait(false);
         }
 
-        return Text($"{made.Length} objects removed from the target");
+        return Invariant($"{made.Length} objects removed from the target");
     }
 
     /// <summary>Forgets the schema that was read.</summary>
@@ -216,10 +199,10 @@ internal sealed class SchemaTransfer : IDisposable
 
     private async Task<SchemaTool> FindToolAsync(CancellationToken cancellationToken)
     {
-        var majors = await SwitchoverErrors.GuardAsync(
-            "the servers' versions could not be read",
-            () => Task.WhenAll(Sql.MajorAsync(_databases.Source, cancellationToken), Sql.MajorAsync(_databases.Target, cancellationToken))).ConfigureAwait(false);
-        var tool = await SchemaTool.FindAsync(majors[0], majors[1], _time, cancellationToken).ConfigureAwait(false);
+        var majors = await SwitchoverSession.GuardAsync(
+            "Reading the servers' versions",
+            () => Task.WhenAll(Sql.MajorAsync(databases.Source, cancellationToken), Sql.MajorAsync(databases.Target, cancellationToken))).ConfigureAwait(false);
+        var tool = await SchemaTool.FindAsync(majors[0], majors[1], time, cancellationToken).ConfigureAwait(false);
         return SchemaToolRule.Check(tool?.Major, majors[0], majors[1]) is { Status: CheckStatus.Failed } check
             ? throw new PgClusterException(check.Reason, $"{check.Evidence} -- {check.Remedy}")
             : tool!;
@@ -233,21 +216,21 @@ internal sealed class SchemaTransfer : IDisposable
             "--schema-only", "--format=custom", "--no-password", "--no-publications", "--no-subscriptions", "--no-tablespaces", "--lock-wait-timeout=30s",
             "--exclude-schema=" + CatalogReader.OwnSchema, "--file=" + Archive,
         ];
-        arguments.AddRange(_options.Schemas.Select(s => "--schema=" + TableName.Quote(s)));
-        if (_options.Schemas.Count > 0 && tool.Major >= 14)
+        arguments.AddRange(options.Schemas.Select(s => "--schema=" + TableName.Quote(s)));
+        if (options.Schemas.Count > 0 && tool.Major >= 14)
         {
             // With chosen schemas pg_dump leaves extensions out, and with them the types of columns.
             arguments.Add("--extension=*");
         }
 
-        var environment = await EnvironmentAsync(_databases.Source, _databases.SourceUri, cancellationToken).ConfigureAwait(false);
+        var environment = await EnvironmentAsync(databases.Source, databases.SourceUri, cancellationToken).ConfigureAwait(false);
         await RunAsync(tool.Dump, arguments, environment, cancellationToken).ConfigureAwait(false);
         return tool;
     }
 
     private static async Task<IReadOnlyDictionary<string, string?>> EnvironmentAsync(NpgsqlDataSource database, LibpqUri uri, CancellationToken cancellationToken) =>
         ClientEnvironment.Of(
-            uri, await SwitchoverErrors.GuardAsync($"{uri} does not answer", () => SessionDefaults.OptionsAsync(database, uri, cancellationToken)).ConfigureAwait(false));
+            uri, await SwitchoverSession.GuardAsync($"Connecting to {uri}", () => SessionDefaults.OptionsAsync(database, uri, cancellationToken)).ConfigureAwait(false));
 
     private async Task RestoreAsync(SchemaTool tool, List<SchemaEntry> entries, IReadOnlyList<string> arguments, CancellationToken cancellationToken)
     {
@@ -260,15 +243,15 @@ internal sealed class SchemaTransfer : IDisposable
         await File.WriteAllLinesAsync(list, entries.Select(e => e.Line), cancellationToken).ConfigureAwait(false);
         await RunAsync(
             tool.Restore,
-            [.. arguments, "--use-list=" + list, "--no-password", "--no-tablespaces", "--dbname=" + ClientEnvironment.Database(_databases.TargetUri), Archive],
-            await EnvironmentAsync(_databases.Target, _databases.TargetUri, cancellationToken).ConfigureAwait(false),
+            [.. arguments, "--use-list=" + list, "--no-password", "--no-tablespaces", "--dbname=" + ClientEnvironment.Database(databases.TargetUri), Archive],
+            await EnvironmentAsync(databases.Target, databases.TargetUri, cancellationToken).ConfigureAwait(false),
             cancellationToken).ConfigureAwait(false);
     }
 
     private Task<string> RunAsync(
         string program, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string?> environment, CancellationToken cancellationToken) =>
         ProgramRunner.RunCheckedAsync(
-            new ProgramCommand(program, arguments) { Environment = environment }, Reason.PreflightFailed, Timeout.InfiniteTimeSpan, _time, cancellationToken);
+            new ProgramCommand(program, arguments) { Environment = environment }, Reason.PreflightFailed, Timeout.InfiniteTimeSpan, time, cancellationToken);
 
     private async Task<List<SchemaEntry>> EntriesAsync(SchemaTool tool, IReadOnlyList<string> arguments, CancellationToken cancellationToken)
     {
@@ -288,8 +271,8 @@ internal sealed class SchemaTransfer : IDisposable
     /// <summary>Those that a query finds on the target: the archive names each object by its oid on the source, so nothing has to be guessed from names.</summary>
     private async Task<List<SchemaEntry>> ThereAsync(List<SchemaEntry> entries, string objects, CancellationToken cancellationToken)
     {
-        var ours = await SwitchoverErrors.GuardAsync("the source's catalog could not be read", () => IdentifyAsync(entries, cancellationToken)).ConfigureAwait(false);
-        var theirs = (await NamesAsync(_databases.Target, objects, cancellationToken).ConfigureAwait(false)).ToHashSet(StringComparer.Ordinal);
+        var ours = await SwitchoverSession.GuardAsync("Reading the source's catalog", () => IdentifyAsync(entries, cancellationToken)).ConfigureAwait(false);
+        var theirs = (await NamesAsync(databases.Target, objects, cancellationToken).ConfigureAwait(false)).ToHashSet(StringComparer.Ordinal);
         return entries.FindAll(e => ours.TryGetValue((e.Catalog, e.Oid), out var name) && theirs.Contains(name));
     }
 
@@ -297,34 +280,18 @@ internal sealed class SchemaTransfer : IDisposable
     private static bool IsOurs(SchemaEntry entry) => entry.Text.StartsWith("TRIGGER ", StringComparison.Ordinal)
         && (entry.Text.Contains($" {ChangeTracking.RowTrigger}", StringComparison.Ordinal) || entry.Text.Contains($" {WriteFence.TriggerName} ", StringComparison.Ordinal));
 
-    private async Task<Dictionary<(int Catalog, uint Oid), string>> IdentifyAsync(List<SchemaEntry> entries, CancellationToken cancellationToken)
-    {
-        var found = new Dictionary<(int, uint), string>();
-        var connection = await _databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using var connectionGuard = connection.ConfigureAwait(false);
-        var command = new NpgsqlCommand(
+    private async Task<Dictionary<(int Catalog, uint Oid), string>> IdentifyAsync(List<SchemaEntry> entries, CancellationToken cancellationToken) =>
+        (await Sql.QueryAsync(
+            databases.Source,
             """
-            SELECT o.catalog, o.oid, i.type || ' ' || i.identity
+            SELECT DISTINCT o.catalog, o.oid, i.type || ' ' || i.identity
             FROM unnest(@catalogs, @oids) AS o (catalog, oid), pg_identify_object(o.catalog::oid, o.oid::oid, 0) AS i WHERE i.identity IS NOT NULL
             """,
-            connection);
-        await using var commandGuard = command.ConfigureAwait(false);
-        command.Parameters.AddWithValue("catalogs", entries.Select(e => (long)e.Catalog).ToArray());
-        command.Parameters.AddWithValue("oids", entries.Select(e => (long)e.Oid).ToArray());
-        var reader = await command.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
-        await using var readerGuard = reader.ConfigureAwait(false);
-        while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
-        {
-            found[((int)reader.GetInt64(0), (uint)reader.GetInt64(1))] = reader.GetString(2);
-        }
-
-        return found;
-    }
+            row => (((int)row.GetInt64(0), (uint)row.GetInt64(1)), row.GetString(2)), cancellationToken,
+            ("catalogs", entries.Select(e => (long)e.Catalog).ToArray()), ("oids", entries.Select(e => (long)e.Oid).ToArray())).ConfigureAwait(false)).ToDictionary();
 
     private static Task<List<string>> NamesAsync(NpgsqlDataSource database, string sql, CancellationToken cancellationToken) =>
-        SwitchoverErrors.GuardAsync("the catalog could not be read", () => Sql.ListAsync(database, sql, cancellationToken));
-
-    private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);
+        SwitchoverSession.GuardAsync("Reading the catalog", () => Sql.ListAsync(database, sql, cancellationToken));
 }
 
 /// <summary>Objects of a database, as pg_identify_object says: what was there before the schema was brought over. A run keeps it to undo later.</summary>

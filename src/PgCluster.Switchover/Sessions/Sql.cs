@@ -6,56 +6,71 @@ namespace PgCluster.Switchover;
 /// <summary>Short statements on a data source or an open connection.</summary>
 internal static class Sql
 {
-    internal static async Task ExecuteAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken)
+    /// <summary>Runs a statement; returns how many rows it changed.</summary>
+    internal static async Task<int> ExecuteAsync(
+        NpgsqlConnection connection, string sql, CancellationToken cancellationToken, params (string Name, object? Value)[] parameters)
     {
-        var command = new NpgsqlCommand(sql, connection);
-        await using var guard = command.ConfigureAwait(false);
-        await command.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
+        using var command = Command(connection, sql, parameters);
+        return await command.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    internal static async Task ExecuteAsync(NpgsqlDataSource source, string sql, CancellationToken cancellationToken)
-    {
-        var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using var guard = connection.ConfigureAwait(false);
-        await ExecuteAsync(connection, sql, cancellationToken).ConfigureAwait(false);
-    }
+    internal static Task<int> ExecuteAsync(NpgsqlDataSource source, string sql, CancellationToken cancellationToken, params (string, object?)[] parameters) =>
+        OnAsync(source, connection => ExecuteAsync(connection, sql, cancellationToken, parameters), cancellationToken);
 
-    /// <summary>First column of the first row as text; null when there is none.</summary>
-    internal static async Task<string?> ScalarAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken)
+    /// <summary>Runs statements in one round trip.</summary>
+    internal static async Task<int> ExecuteAsync(NpgsqlConnection connection, IEnumerable<string> statements, CancellationToken cancellationToken)
     {
-        var command = new NpgsqlCommand(sql, connection);
-        await using var guard = command.ConfigureAwait(false);
-        return await command.ExecuteScalarAsync(cancellationToken).ConfigureAwait(false) switch
+        var batch = new NpgsqlBatch(connection);
+        await using var guard = batch.ConfigureAwait(false);
+        foreach (var statement in statements)
         {
-            null or DBNull => null,
-            string text => text,
-            var value => Convert.ToString(value, CultureInfo.InvariantCulture),
-        };
+            batch.BatchCommands.Add(new NpgsqlBatchCommand(statement));
+        }
+
+        return batch.BatchCommands.Count == 0 ? 0 : await batch.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    internal static async Task<string?> ScalarAsync(NpgsqlDataSource source, string sql, CancellationToken cancellationToken)
+    /// <summary>Reads the rows of a query.</summary>
+    internal static async Task<List<T>> QueryAsync<T>(
+        NpgsqlConnection connection, string sql, Func<NpgsqlDataReader, T> read, CancellationToken cancellationToken, params (string, object?)[] parameters)
     {
-        var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using var guard = connection.ConfigureAwait(false);
-        return await ScalarAsync(connection, sql, cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <summary>First column of every row as text.</summary>
-    internal static async Task<List<string>> ListAsync(NpgsqlDataSource source, string sql, CancellationToken cancellationToken)
-    {
-        var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using var guard = connection.ConfigureAwait(false);
-        var command = new NpgsqlCommand(sql, connection);
-        await using var commandGuard = command.ConfigureAwait(false);
+        using var command = Command(connection, sql, parameters);
         var reader = await command.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
-        await using var readerGuard = reader.ConfigureAwait(false);
-        var rows = new List<string>();
+        await using var guard = reader.ConfigureAwait(false);
+        var rows = new List<T>();
         while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
         {
-            rows.Add(Convert.ToString(reader.GetValue(0), CultureInfo.InvariantCulture)!);
+            rows.Add(read(reader));
         }
 
         return rows;
+    }
+
+    internal static Task<List<T>> QueryAsync<T>(
+        NpgsqlDataSource source, string sql, Func<NpgsqlDataReader, T> read, CancellationToken cancellationToken, params (string, object?)[] parameters) =>
+        OnAsync(source, connection => QueryAsync(connection, sql, read, cancellationToken, parameters), cancellationToken);
+
+    /// <summary>The one value of a query.</summary>
+    internal static async Task<T> ScalarAsync<T>(NpgsqlConnection connection, string sql, CancellationToken cancellationToken, params (string, object?)[] parameters) =>
+        (await QueryAsync(connection, sql, row => row.GetFieldValue<T>(0), cancellationToken, parameters).ConfigureAwait(false))[0];
+
+    /// <summary>First column of the first row as text; null when there is none.</summary>
+    internal static async Task<string?> ScalarAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken) =>
+        (await QueryAsync(connection, sql, row => row.IsDBNull(0) ? null : Text(row), cancellationToken).ConfigureAwait(false)).FirstOrDefault();
+
+    internal static Task<string?> ScalarAsync(NpgsqlDataSource source, string sql, CancellationToken cancellationToken) =>
+        OnAsync(source, connection => ScalarAsync(connection, sql, cancellationToken), cancellationToken);
+
+    /// <summary>First column of every row as text.</summary>
+    internal static Task<List<string>> ListAsync(NpgsqlDataSource source, string sql, CancellationToken cancellationToken) =>
+        QueryAsync(source, sql, Text, cancellationToken);
+
+    /// <summary>Borrows a connection for one call.</summary>
+    internal static async Task<T> OnAsync<T>(NpgsqlDataSource source, Func<NpgsqlConnection, Task<T>> use, CancellationToken cancellationToken)
+    {
+        var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        await using var guard = connection.ConfigureAwait(false);
+        return await use(connection).ConfigureAwait(false);
     }
 
     /// <summary>The server's major version.</summary>
@@ -63,6 +78,16 @@ internal static class Sql
         int.Parse((await ScalarAsync(source, "SHOW server_version_num", cancellationToken).ConfigureAwait(false))!, CultureInfo.InvariantCulture) / 10000;
 
     internal static bool IsSuperuser(NpgsqlConnection connection) => connection.PostgresParameters.GetValueOrDefault("is_superuser") == "on";
+
+    private static string Text(NpgsqlDataReader row) => Convert.ToString(row.GetValue(0), CultureInfo.InvariantCulture)!;
+
+    /// <summary>Parameters without a name are $1, $2, …: an application may have turned the driver's rewriting of names off.</summary>
+    private static NpgsqlCommand Command(NpgsqlConnection connection, string sql, (string Name, object? Value)[] parameters)
+    {
+        var command = new NpgsqlCommand(sql, connection);
+        command.Parameters.AddRange(Array.ConvertAll(parameters, p => new NpgsqlParameter(p.Name, p.Value ?? DBNull.Value)));
+        return command;
+    }
 }
 
 /// <summary>Name of a table or sequence with its schema.</summary>

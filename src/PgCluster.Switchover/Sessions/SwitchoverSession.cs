@@ -1,4 +1,3 @@
-using System.Globalization;
 using Npgsql;
 
 namespace PgCluster.Switchover;
@@ -39,7 +38,7 @@ internal static class SwitchoverSession
     /// <param name="readOnly">False when it also purges the change log.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     internal static Task BeginReadAsync(NpgsqlConnection connection, string? snapshot, bool readOnly, CancellationToken cancellationToken) =>
-        ExecuteAsync(
+        Sql.ExecuteAsync(
             connection,
             [
                 $"BEGIN ISOLATION LEVEL REPEATABLE READ {(readOnly ? "READ ONLY" : "READ WRITE")}",
@@ -52,7 +51,7 @@ internal static class SwitchoverSession
 
     /// <summary>Pins, in a transaction that was begun elsewhere, what values look like as text.</summary>
     internal static Task PinAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
-        ExecuteAsync(connection, [FullNames, .. _exactText, .. _byIndex], cancellationToken);
+        Sql.ExecuteAsync(connection, [FullNames, .. _exactText, .. _byIndex], cancellationToken);
 
     /// <summary>Begins a transaction that writes rows as they are: no foreign key is checked and no trigger of the application fires.</summary>
     /// <param name="connection">Where.</param>
@@ -63,7 +62,7 @@ internal static class SwitchoverSession
     {
         try
         {
-            await ExecuteAsync(
+            await Sql.ExecuteAsync(
                 connection,
                 [
                     "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE",
@@ -85,23 +84,6 @@ internal static class SwitchoverSession
         }
     }
 
-    /// <summary>Runs statements in one round trip.</summary>
-    internal static async Task<int> ExecuteAsync(NpgsqlConnection connection, IEnumerable<string> statements, CancellationToken cancellationToken)
-    {
-        var batch = new NpgsqlBatch(connection);
-        await using var guard = batch.ConfigureAwait(false);
-        foreach (var statement in statements)
-        {
-            batch.BatchCommands.Add(new NpgsqlBatchCommand(statement));
-        }
-
-        return batch.BatchCommands.Count == 0 ? 0 : await batch.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <inheritdoc cref="ExecuteAsync(NpgsqlConnection, IEnumerable{string}, CancellationToken)"/>
-    internal static Task<int> ExecuteAsync(NpgsqlConnection connection, string statement, CancellationToken cancellationToken) =>
-        ExecuteAsync(connection, [statement], cancellationToken);
-
     /// <summary>
     /// Reads tables of the application inside of a transaction, and gives their locks back. A session that kept them while it, or another one of ours, waits
     /// behind a TRUNCATE that itself waits for them would cost the application a deadlock, or all of us a wait that the server does not see.
@@ -111,36 +93,10 @@ internal static class SwitchoverSession
     /// <param name="cancellationToken">Ends the wait.</param>
     internal static async Task LetGoAsync(NpgsqlConnection connection, Func<Task> read, CancellationToken cancellationToken)
     {
-        await ExecuteAsync(connection, "SAVEPOINT pgcluster_read", cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, "SAVEPOINT pgcluster_read", cancellationToken).ConfigureAwait(false);
         await read().ConfigureAwait(false);
-        await ExecuteAsync(connection, ["ROLLBACK TO SAVEPOINT pgcluster_read", "RELEASE SAVEPOINT pgcluster_read"], cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, ["ROLLBACK TO SAVEPOINT pgcluster_read", "RELEASE SAVEPOINT pgcluster_read"], cancellationToken).ConfigureAwait(false);
     }
-
-    /// <summary>Reads the rows of a query.</summary>
-    internal static async Task<List<T>> QueryAsync<T>(
-        NpgsqlConnection connection, string sql, Func<NpgsqlDataReader, T> read, CancellationToken cancellationToken, params NpgsqlParameter[] parameters)
-    {
-        var command = new NpgsqlCommand(sql, connection);
-        await using var commandGuard = command.ConfigureAwait(false);
-        command.Parameters.AddRange(parameters);
-        var reader = await command.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
-        await using var readerGuard = reader.ConfigureAwait(false);
-        var rows = new List<T>();
-        while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
-        {
-            rows.Add(read(reader));
-        }
-
-        return rows;
-    }
-
-    /// <summary>The one value of a query.</summary>
-    internal static async Task<T> ScalarAsync<T>(
-        NpgsqlConnection connection, string sql, CancellationToken cancellationToken, params NpgsqlParameter[] parameters) =>
-        (await QueryAsync(connection, sql, row => row.GetFieldValue<T>(0), cancellationToken, parameters).ConfigureAwait(false))[0];
-
-    /// <summary>A parameter with its value.</summary>
-    internal static NpgsqlParameter Parameter(string name, object value) => new(name, value);
 
     /// <summary>Host, port and database as they stand in messages.</summary>
     internal static string Where(NpgsqlConnection connection) => $"{connection.Host}:{connection.Port}/{connection.Database}";
@@ -154,42 +110,19 @@ internal static class SwitchoverSession
         {
             return await action().ConfigureAwait(false);
         }
-        catch (NpgsqlException e)
+        catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {
             throw Failure(what, e);
         }
     }
 
     /// <summary>The product's error for one of the driver. Classes 22 and 23 are about what a row holds.</summary>
-    internal static PgClusterException Failure(string what, NpgsqlException cause) => cause is PostgresException { SqlState: ['2', '2' or '3', ..] } data
+    internal static PgClusterException Failure(string what, Exception cause) => cause is PostgresException { SqlState: ['2', '2' or '3', ..] } data
         ? new(Reason.DataRejected, $"{what} failed: {data.SqlState} {data.MessageText} -- correct those rows on the source, or what refuses them on the target", cause)
         : new(
             cause is PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege } ? Reason.PreflightFailed : Reason.PostgresUnavailable,
             cause is PostgresException server
-                ? string.Create(CultureInfo.InvariantCulture, $"{what} failed: {server.SqlState} {server.MessageText}")
+                ? Invariant($"{what} failed: {server.SqlState} {server.MessageText}")
                 : $"{what} failed: {cause.Message}",
             cause);
-}
-
-/// <summary>What the driver throws, as the product's own error.</summary>
-internal static class SwitchoverErrors
-{
-    /// <summary>Runs something that speaks to a server.</summary>
-    /// <param name="what">What could not be done when it fails.</param>
-    /// <param name="action">What to run.</param>
-    internal static async Task<T> GuardAsync<T>(string what, Func<Task<T>> action)
-    {
-        try
-        {
-            return await action().ConfigureAwait(false);
-        }
-        catch (PostgresException e)
-        {
-            throw new PgClusterException(Reason.PostgresUnavailable, $"{what}: {e.MessageText} ({e.SqlState})", e);
-        }
-        catch (Exception e) when (e is NpgsqlException or TimeoutException)
-        {
-            throw new PgClusterException(Reason.PostgresUnavailable, $"{what}: {e.Message}", e);
-        }
-    }
 }

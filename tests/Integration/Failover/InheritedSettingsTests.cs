@@ -35,7 +35,7 @@ public sealed class InheritedSettingsTests(FastLeaderLab lab)
 
             var gone = report.NewPrimary!;
             await lab.KillAsync("agent-" + gone);
-            await lab.EndPostmasterAsync(gone, Adapters.Process.UnixSignal.Kill);
+            await lab.EndPostmasterAsync(gone, UnixSignal.Kill);
             await Poll.UntilAsync("another node leads", async () => await lab.PrimaryAsync() is var next && next != gone && next != "nobody", TimeSpan.FromSeconds(40));
             await CommitAsync();
             await lab.StartAgainAsync("agent-" + gone);

@@ -41,7 +41,7 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
         Assert.Equal(Reason.NodeNeeded, refused?.Reason);
 
         // The primary is lost, and only the other one takes over, however well this one is.
-        await lab.EndPostmasterAsync(primary, Adapters.Process.UnixSignal.Kill);
+        await lab.EndPostmasterAsync(primary, UnixSignal.Kill);
         await lab.WaitUntilSoundAsync();
         Assert.NotEqual(node, await lab.PrimaryAsync());
         var gap = await meter.StopAsync(CancellationToken.None);

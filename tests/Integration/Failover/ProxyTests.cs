@@ -42,7 +42,7 @@ public sealed class ProxyTests(ClusterLab lab)
 
         // The agents would mend the key: they are frozen while it is somebody else's.
         var agents = lab.Info.Servers.Select(s => lab.Process("agent-" + s.Name)).ToArray();
-        Array.ForEach(agents, a => a.Signal(Adapters.Process.UnixSignal.Stop));
+        Array.ForEach(agents, a => a.Signal(UnixSignal.Stop));
         try
         {
             foreach (var host in (string[])["127.0.0.123", "127.0.0.456"])
@@ -55,7 +55,7 @@ public sealed class ProxyTests(ClusterLab lab)
         }
         finally
         {
-            Array.ForEach(agents, a => a.Signal(Adapters.Process.UnixSignal.Continue));
+            Array.ForEach(agents, a => a.Signal(UnixSignal.Continue));
         }
 
         await lab.WaitUntilSoundAsync();

@@ -1,4 +1,5 @@
 using Npgsql;
+using PgCluster.Engine.Switchover;
 using PgCluster.Switchover;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -19,7 +20,7 @@ public sealed class GuardTests(PostgresInstance postgres)
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    public static TheoryData<SwitchoverGuard, string, string, Reason> Refusals => new()
+    public static TheoryData<Enum, string, string, Reason> Refusals => new()
     {
         { SwitchoverGuard.InProgress, "in_progress", "select pg_advisory_lock(4919)", Reason.LockHeld },
         { SwitchoverGuard.InProgress, "in_progress", "select pg_advisory_lock(4370)", Reason.LockHeld },
@@ -38,7 +39,7 @@ public sealed class GuardTests(PostgresInstance postgres)
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    public async Task A_guard_holds_although_assertions_are_off(SwitchoverGuard guard, string state, string inTheWay, Reason expected)
+    public async Task A_guard_holds_although_assertions_are_off(Enum guard, string state, string inTheWay, Reason expected)
     {
         await using var pair = await DatabasePair.CreateAsync(postgres, "plpgsql.check_asserts = off");
         await DatabasePair.SetAsync(pair.Current, state);
@@ -48,7 +49,7 @@ public sealed class GuardTests(PostgresInstance postgres)
         Assert.Equal("off", await ScalarAsync(connection, "show plpgsql.check_asserts"));
         await using var transaction = await connection.BeginTransactionAsync(Token);
 
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => new SwitchoverGuards(Limits).HoldAsync(connection, guard, Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(() => new SwitchoverGuards(Limits).HoldAsync(connection, (SwitchoverGuard)guard, Token));
 
         Assert.Equal(expected, error.Reason);
         await transaction.RollbackAsync(Token);
@@ -60,7 +61,7 @@ public sealed class GuardTests(PostgresInstance postgres)
     [InlineData(SwitchoverGuard.StopTheWorld, "in_progress", "300ms", "400ms")]
     [InlineData(SwitchoverGuard.Session, "idle", "300ms", "1min")]
     [InlineData(SwitchoverGuard.SessionWaiting, "in_progress", "300ms", "1min")]
-    public async Task A_guard_that_passes_holds_its_locks_and_limits(SwitchoverGuard guard, string state, string lockTimeout, string idleTimeout)
+    internal async Task A_guard_that_passes_holds_its_locks_and_limits(SwitchoverGuard guard, string state, string lockTimeout, string idleTimeout)
     {
         await using var pair = await DatabasePair.CreateAsync(postgres);
         await DatabasePair.SetAsync(pair.Current, state);

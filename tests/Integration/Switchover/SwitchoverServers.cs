@@ -39,7 +39,7 @@ public sealed class SwitchoverServers : IAsyncLifetime
         return options;
     }
 
-    public static SwitchoverDatabases Open(SwitchoverOptions options) => new(options.SourceUri, options.TargetUri, Application, Application);
+    internal static SwitchoverDatabases Open(SwitchoverOptions options) => new(options.SourceUri, options.TargetUri, Application, Application);
 
     public static string Uri(PostgresInstance server, string database, string user = "postgres", string host = PostgresInstance.FirstHost) =>
         string.Create(CultureInfo.InvariantCulture, $"postgresql://{user}@{host}:{server.Port}/{System.Uri.EscapeDataString(database)}");
@@ -57,7 +57,7 @@ public sealed class SwitchoverServers : IAsyncLifetime
     /// <summary>A connection of its own, not pooled.</summary>
     public static async Task<NpgsqlConnection> ConnectAsync(string uri, string application)
     {
-        var settings = PgCluster.Adapters.Postgres.LibpqUri.Parse(uri).ToConnectionString();
+        var settings = LibpqUri.Parse(uri).ToConnectionString();
         settings.Pooling = false;
         settings.ApplicationName = application;
         var connection = new NpgsqlConnection(settings.ConnectionString);

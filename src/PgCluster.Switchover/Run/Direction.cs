@@ -1,0 +1,167 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>The two databases as a run sees them: from its source to its target. A move has two, away and home. Connects when it is asked.</summary>
+internal sealed class Direction : IAsyncDisposable
+{
+    private static readonly string Version = typeof(Direction).Assembly.GetName().Version!.ToString(3);
+
+    private readonly Guid _node;
+    private readonly SwitchoverLimits _limits;
+    private readonly TimeProvider _time;
+
+    internal Direction(string from, string to, bool isHome, Guid node, SwitchoverLimits limits, TimeProvider time)
+    {
+        (From, To, IsHome, _node, _limits, _time) = (from, to, isHome, node, limits, time);
+        Databases = new(from, to, Tag(ConnectionTag.NodeOnCurrent), Tag(ConnectionTag.NodeOnNext));
+        Log = new(Databases.Source, limits);
+    }
+
+    /// <summary>The source's URI as it was given, with its password.</summary>
+    internal string From { get; }
+
+    internal string To { get; }
+
+    /// <summary>True when it leads to the database that the application came from in the first place.</summary>
+    internal bool IsHome { get; }
+
+    internal SwitchoverDatabases Databases { get; }
+
+    /// <summary>Where the nodes agree on a run in this direction: in its source.</summary>
+    internal PostgresMessageLog Log { get; }
+
+    public async ValueTask DisposeAsync()
+    {
+        await Log.DisposeAsync().ConfigureAwait(false);
+        await Databases.DisposeAsync().ConfigureAwait(false);
+    }
+
+    internal SwitchoverOptions WithUris(SwitchoverOptions options) => options with { SourceUri = From, TargetUri = To };
+
+    internal Task<SwitchoverFacts> ReadFactsAsync(SwitchoverOptions options, CancellationToken cancellationToken) =>
+        FactsReader.ReadAsync(WithUris(options), Tag(ConnectionTag.NodeOnCurrent), _time, cancellationToken);
+
+    internal Task<T> OnSourceAsync<T>(Func<NpgsqlConnection, Task<T>> use) => OnAsync(Databases.Source, $"source {Databases.SourceUri}", use);
+
+    internal Task<T> OnTargetAsync<T>(Func<NpgsqlConnection, Task<T>> use) => OnAsync(Databases.Target, $"target {Databases.TargetUri}", use);
+
+    internal Task<SwitchoverStateRow?> ReadSourceAsync(CancellationToken cancellationToken) => OnSourceAsync(c => SwitchoverObjects.ReadAsync(c, cancellationToken));
+
+    internal async Task<(SwitchoverStateRow Source, SwitchoverStateRow Target)> RequireAsync(CancellationToken cancellationToken) =>
+        (await ReadSourceAsync(cancellationToken).ConfigureAwait(false), await ReadTargetAsync(cancellationToken).ConfigureAwait(false)) is ({ } source, { } target)
+            ? (source, target)
+            : throw NotPrepared();
+
+    internal PgClusterException NotPrepared() => new(
+        Reason.SwitchoverNotReady, $"no switchover was prepared from {Databases.SourceUri} to {Databases.TargetUri}: New-PgSwitchover does that");
+
+    /// <summary>The run that began in the source and has not moved it; null when there is none, or the row is of the run that led there.</summary>
+    internal SwitchoverDefinition? InterruptedIn(SwitchoverStateRow? source)
+    {
+        if (source is not { RunId: not null, Pointer: not SwitchoverPointer.UseNextDb }
+            || source.Defined is not { Rollback: false, Arrived: false } run)
+        {
+            return null;
+        }
+
+        // Earlier versions wrote the same on both sides: then only the addresses tell.
+        var (from, to, here) = (LibpqUri.Parse(run.Options.SourceUri), LibpqUri.Parse(run.Options.TargetUri), Databases.SourceUri);
+        return run.TargetId is null && to.Database == here.Database && (from.Database != here.Database || to.ToString() == here.ToString()) ? null : run;
+    }
+
+    internal async Task<bool> LeadsToTargetAsync(SwitchoverDefinition run, CancellationToken cancellationToken) =>
+        await ReadTargetAsync(cancellationToken).ConfigureAwait(false) is { } target && (run.TargetId ?? target.DbId) == target.DbId;
+
+    /// <summary>The flows of a run: of the one before when it takes that one's way back or goes on with it, else new ones in their place.</summary>
+    internal async Task<RunLinks> LinksAsync(SwitchoverStateRow source, SwitchoverDefinition definition, CancellationToken cancellationToken)
+    {
+        if (definition.Rollback)
+        {
+            return RunLinks.Of(source.RunId ?? throw NotPrepared(), IsHome, flowing: true);
+        }
+
+        if (InterruptedIn(source) is { } before && definition.GoesOnWith(before) && await LeadsToTargetAsync(before, cancellationToken).ConfigureAwait(false))
+        {
+            return RunLinks.Of(source.RunId!.Value);
+        }
+
+        await AbandonAsync(source, cancellationToken).ConfigureAwait(false);
+        return RunLinks.Of(Guid.NewGuid());
+    }
+
+    /// <summary>Removes what an interrupted run has left on both sides.</summary>
+    internal async Task AbandonAsync(SwitchoverStateRow source, CancellationToken cancellationToken)
+    {
+        if (source.RunId is not { } runId || InterruptedIn(source) is not { } definition)
+        {
+            return;
+        }
+
+        var options = definition.Options;
+        var catalog = await CatalogReader.ReadAsync(Databases.Source, options, cancellationToken).ConfigureAwait(false);
+        foreach (var kind in (SwitchoverEngine[])[SwitchoverEngine.Logical, SwitchoverEngine.Changelog])
+        {
+            var engine = NewEngine(kind, catalog, options, RunLinks.Of(runId));
+            await using var engineGuard = engine.ConfigureAwait(false);
+            await engine.AbandonAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        // The rows of another target are not that run's.
+        if (!await LeadsToTargetAsync(definition, cancellationToken).ConfigureAwait(false))
+        {
+            return;
+        }
+
+        var site = new SwitchoverSite(Databases, catalog, definition, _limits, runId, _time);
+        await using var siteGuard = site.ConfigureAwait(false);
+        await site.ClearTargetAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>What the target lacks; null when nothing flows to it.</summary>
+    internal async Task<long?> ReadLagAsync(Guid? run, SwitchoverDefinition definition, CancellationToken cancellationToken)
+    {
+        if (definition.Engine == SwitchoverEngine.Auto || run is not { } runId)
+        {
+            return null;
+        }
+
+        var engine = NewEngine(definition.Engine, new SwitchoverCatalog([], []), definition.Options, RunLinks.Of(runId, IsHome));
+        await using var guard = engine.ConfigureAwait(false);
+        try
+        {
+            return await engine.GetLagAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (PgClusterException e) when (e.Reason == Reason.PlanStale)
+        {
+            return null;
+        }
+    }
+
+    internal IDataEngine NewEngine(SwitchoverEngine kind, SwitchoverCatalog catalog, SwitchoverOptions options, RunLinks links, IFencedSource? fence = null) =>
+        kind == SwitchoverEngine.Changelog
+            ? new ChangelogEngine(Databases, options, links.RunId, links.Flowing, fence, _time, NullLogger.Instance)
+            : new LogicalEngine(Databases, catalog, options, links, _time, NullLogger.Instance);
+
+    internal SwitchoverLeader NewLeader(SwitchoverStateRow source, SwitchoverStateRow target) => new(
+        new SwitchoverNodeOptions { Id = _node, CurrentDbId = source.DbId, NextDbId = target.DbId, Limits = _limits },
+        Log, new PostgresSwitchoverControl(Databases.Source, _limits), _time, NullLogger<SwitchoverNode>.Instance);
+
+    private static async Task<T> OnAsync<T>(NpgsqlDataSource database, string name, Func<NpgsqlConnection, Task<T>> use)
+    {
+        try
+        {
+            return await Sql.OnAsync(database, use, CancellationToken.None).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is NpgsqlException or TimeoutException)
+        {
+            var denied = e is PostgresException { SqlState: ['2', '8', ..] or PostgresErrorCodes.InsufficientPrivilege };
+            throw new PgClusterException(denied ? Reason.AccessDenied : Reason.PostgresUnavailable, $"the {name} cannot be used: {e.Message}", e);
+        }
+    }
+
+    private Task<SwitchoverStateRow?> ReadTargetAsync(CancellationToken cancellationToken) => OnTargetAsync(c => SwitchoverObjects.ReadAsync(c, cancellationToken));
+
+    private string Tag(char type) => new ConnectionTag { Version = Version, Type = type, Id = _node }.Format();
+}
