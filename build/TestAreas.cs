@@ -63,6 +63,7 @@ static class TestAreas
         ["Pacemaker"] = ("Pacemaker", false),
         ["RoleLoop"] = ("Roles", false),
         ["Roles"] = ("Roles", true),
+        ["Surface"] = ("Module", true),
         ["Switchover"] = ("Switchover", false),
         ["Upkeep"] = ("Failover", false),
         ["Watching"] = ("Health", true),

@@ -1,0 +1,20 @@
+Describe 'What was released' -Skip:(-not $IsLinux) {
+    BeforeAll {
+        . (Join-Path $PSScriptRoot 'Common.ps1')
+
+        function Expand-Surface([string[]] $Lines) {
+            foreach ($line in $Lines) {
+                $name, $members = $line -split ':', 2
+                foreach ($member in $members.Split(' ')) { "${name}: $member" }
+            }
+        }
+
+        $today = [Collections.Generic.HashSet[string]][string[]](Expand-Surface (& "$PSScriptRoot/Get-Surface.ps1" (Get-PackedModule) "$Repository/artifacts/bin"))
+    }
+
+    It 'is still there: every <_>' -ForEach 'cmdlet', 'output', 'library', 'command', 'configuration' {
+        $released = @(Expand-Surface ((Get-Content "$PSScriptRoot/Released.txt") -like "$_ *"))
+        $released.Count | Should -BeGreaterThan 50
+        $released.Where{ -not $today.Contains($_) } -join "`n" | Should -BeNullOrEmpty
+    }
+}
