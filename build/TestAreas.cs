@@ -35,6 +35,7 @@ static class TestAreas
         ["src/PgCluster.Engine/Pooling/"] = ["Pooling", "PgBouncer"],
         ["src/PgCluster.Engine/Rejoin/"] = ["Rejoin", "Postgres"],
         ["src/PgCluster.Engine/Restart/"] = ["Restart", "Failover"],
+        ["src/PgCluster.Engine/State/"] = ["Etcd", "Nodes", "Failover"],
         ["src/PgCluster.Engine/Store/"] = ["Etcd"],
         ["src/PgCluster.Engine/Synchronous/"] = ["Synchronous", "Roles"],
         ["src/PgCluster.Engine/Topology/"] = ["Topology", "Failover"],

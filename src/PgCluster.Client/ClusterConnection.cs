@@ -461,17 +461,17 @@ public sealed class ClusterConnection : IAsyncDisposable
     public async Task<ElectionOutlook> RehearseElectionAsync(CancellationToken cancellationToken)
     {
         var site = await OwnSiteAsync("an election", cancellationToken).ConfigureAwait(false);
-        var ballot = await ElectionBallot.ReadAsync(_store, cancellationToken).ConfigureAwait(false);
+        var ballot = await ElectionBallot.ReadAsync(_store, _file, cancellationToken).ConfigureAwait(false);
         var verdict = await ballot.VoteAsync(
             site.Config,
-            (node, token) => site.Peers.Node(node.Name).GetStatusAsync(token), ballot.Leader?.Node, _ => null, _time, cancellationToken).ConfigureAwait(false);
+            (node, token) => site.Peers.Node(node.Name).GetStatusAsync(token), ballot.State.Leader?.Node, _ => null, _time, cancellationToken).ConfigureAwait(false);
         return new ElectionOutlook
         {
             Cluster = site.Config.Name,
-            Leader = ballot.Leader?.Node,
+            Leader = ballot.State.Leader?.Node,
             Winner = verdict.Winner,
             Vouched = verdict.Vouched,
-            Suspended = ballot.IsSuspended || site.Config.Failover.Mode != FailoverMode.Automatic,
+            Suspended = ballot.State.IsSuspended || site.Config.Failover.Mode != FailoverMode.Automatic,
             Evidence = verdict.Evidence,
             Candidates = verdict.Candidates,
         };
@@ -635,14 +635,14 @@ public sealed class ClusterConnection : IAsyncDisposable
         var settings = ReadSettingsAsync(site, cancellationToken);
         await Task.WhenAll(viewing, agreeing, rehearsing, clocks, settings).ConfigureAwait(false);
         var view = await viewing.ConfigureAwait(false);
-        var ballot = view.Store.HasQuorum ? await OrNullAsync(ElectionBallot.ReadAsync(_store, cancellationToken)).ConfigureAwait(false) : null;
+        var ballot = view.Store.HasQuorum ? await OrNullAsync(ElectionBallot.ReadAsync(_store, _file, cancellationToken)).ConfigureAwait(false) : null;
         var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken).ConfigureAwait(false);
         return Checkup.Run(new CheckupFacts
         {
             Config = site.Config,
             OpenFiles = SecretFile.FindOpen(_file),
             View = view,
-            Leader = ballot?.Leader,
+            Leader = ballot?.State.Leader,
             LastLeader = ballot?.LastLeader,
             StoreWasRead = ballot is not null && suspensionRead,
             Suspension = suspension,

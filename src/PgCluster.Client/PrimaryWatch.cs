@@ -3,6 +3,7 @@ using System.Threading.Channels;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Membership;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 
@@ -21,7 +22,7 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
     // Who reads slowly keeps etcd and the looks waiting, not this process's memory filling.
     private const int Capacity = 64;
 
-    private readonly StoreKeys _keys = new(file.Etcd.PrimaryKey);
+    private readonly Channel<bool> _membersChanged = Channel.CreateBounded<bool>(1);
     private volatile ClusterConfig _now = known;
     private PrimaryChange? _last;
 
@@ -30,96 +31,48 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
     /// <param name="cancellationToken">Ends it.</param>
     public async IAsyncEnumerable<PrimaryChange> ReadAsync(Action<string> warn, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var merged = Channel.CreateBounded<PrimaryChange>(new BoundedChannelOptions(Capacity) { SingleReader = true });
-        var work = RunAsync(merged.Writer, warn, stop.Token);
-        try
+        var changes = Loops.MergeAsync(merged, stop => [TrackPrimaryAsync(merged, warn, stop), TrackMembersAsync(stop), TrackServersAsync(merged, warn, stop)], cancellationToken);
+        await foreach (var change in changes.ConfigureAwait(false))
         {
-            await foreach (var change in merged.Reader.ReadAllAsync(cancellationToken).ConfigureAwait(false))
-            {
-                yield return change;
-            }
+            yield return change;
         }
-        finally
-        {
-            await stop.CancelAsync().ConfigureAwait(false);
-            await work.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
+
+        cancellationToken.ThrowIfCancellationRequested();
     }
 
-    private async Task RunAsync(ChannelWriter<PrimaryChange> output, Action<string> warn, CancellationToken cancellationToken)
+    private Task TrackPrimaryAsync(ChannelWriter<PrimaryChange> output, Action<string> warn, CancellationToken cancellationToken)
     {
-        try
-        {
-            using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            Task[] work = [FollowStoreAsync(output, warn, stop.Token), FollowServersAsync(output, warn, stop.Token)];
-            var first = await Task.WhenAny(work).ConfigureAwait(false);
-            await stop.CancelAsync().ConfigureAwait(false);
-            await Task.WhenAll(work).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await first.ConfigureAwait(false);
-            output.TryComplete();
-        }
-#pragma warning disable CA1031 // It is thrown where the stream is read.
-        catch (Exception e)
-#pragma warning restore CA1031
-        {
-            output.TryComplete(e);
-        }
-    }
+        var warned = false;
+        return new KeyLoop(store, file.Etcd.PrimaryKey, isPrefix: false, file.Agent.KeyRetryInterval, time, Failed)
+            .RunAsync(seen => WriteAsync(output, seen, cancellationToken), cancellationToken);
 
-    /// <summary>The published primary: begins again with what stands there now whenever something was missed.</summary>
-    private async Task FollowStoreAsync(ChannelWriter<PrimaryChange> output, Action<string> warn, CancellationToken cancellationToken)
-    {
-        var kind = PrimaryChangeKind.Current;
-        var said = false;
-        while (true)
+        void Failed(PgClusterException e)
         {
-            try
+            if (e.Reason is not (Reason.StoreUnavailable or Reason.NoQuorum))
             {
-                // Read first, then watch from the next revision: nothing between the two is lost.
-                var range = await store.ListAsync(_keys.Primary, cancellationToken).ConfigureAwait(false);
-                var current = range.Entries.FirstOrDefault(e => e.Key == _keys.Primary);
-                var watch = await store.WatchAsync(_keys.Primary, isPrefix: false, range.Revision + 1, cancellationToken).ConfigureAwait(false);
-                await using (watch.ConfigureAwait(false))
-                {
-                    await WriteAsync(output, kind, current?.Value, kind == PrimaryChangeKind.Current && current is not null ? current.ModRevision : range.Revision, cancellationToken).ConfigureAwait(false);
-                    kind = PrimaryChangeKind.Gap;
-                    await FollowUntilGapAsync(watch, output, cancellationToken).ConfigureAwait(false);
-                }
+                throw e;
             }
-            catch (PgClusterException e) when (e.Reason is Reason.StoreUnavailable or Reason.NoQuorum)
-            {
-                if (!said)
-                {
-                    said = true;
-                    warn($"etcd does not say who the primary is; it is asked again, and the servers are watched meanwhile: {e.Message}");
-                }
 
-                await Task.Delay(file.Agent.KeyRetryInterval, time, cancellationToken).ConfigureAwait(false);
+            if (!warned)
+            {
+                warned = true;
+                warn($"etcd does not say who the primary is; it is asked again, and the servers are watched meanwhile: {e.Message}");
             }
         }
     }
 
-    private async Task FollowUntilGapAsync(IStoreWatch watch, ChannelWriter<PrimaryChange> output, CancellationToken cancellationToken)
-    {
-        await foreach (var change in watch.ReadAllAsync(cancellationToken).ConfigureAwait(false))
+    /// <summary>Keeps the nodes at hand: etcd is most likely to falter just when the primary changes. Its errors are told with the primary's.</summary>
+    private Task TrackMembersAsync(CancellationToken cancellationToken) => new KeyLoop(store, StoreKeys.Members, isPrefix: true, file.Agent.KeyRetryInterval, time, _ => { }).RunAsync(
+        async _ =>
         {
-            switch (change)
-            {
-                case StoreEvent.Put put:
-                    await WriteAsync(output, PrimaryChangeKind.Changed, put.Entry.Value, put.Revision, cancellationToken).ConfigureAwait(false);
-                    break;
-                case StoreEvent.Delete gone:
-                    await WriteAsync(output, PrimaryChangeKind.Removed, null, gone.Revision, cancellationToken).ConfigureAwait(false);
-                    break;
-                default:
-                    return;
-            }
-        }
-    }
+            _now = MemberOverlay.Apply(file, await Members.ReadAsync(store, cancellationToken).ConfigureAwait(false));
+            _membersChanged.Writer.TryWrite(true);
+        },
+        cancellationToken);
 
     /// <summary>The split brains: whenever the cluster has other nodes, these are looked at.</summary>
-    private async Task FollowServersAsync(ChannelWriter<PrimaryChange> output, Action<string> warn, CancellationToken cancellationToken)
+    private async Task TrackServersAsync(ChannelWriter<PrimaryChange> output, Action<string> warn, CancellationToken cancellationToken)
     {
         var servers = new WriterWatch(probe, time);
         while (true)
@@ -136,36 +89,42 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
 
     private async Task WaitForChangeAsync(ClusterConfig before, CancellationToken cancellationToken)
     {
-        while ((await NowAsync(cancellationToken).ConfigureAwait(false)).Equals(before))
+        while (_now.Equals(before))
         {
-            await Task.Delay(file.Agent.ProbeInterval, time, cancellationToken).ConfigureAwait(false);
+            await _membersChanged.Reader.ReadAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 
-    /// <summary>The cluster with the nodes it has now, or while the store is silent had last.</summary>
-    private async Task<ClusterConfig> NowAsync(CancellationToken cancellationToken)
+    /// <summary>The node at an address. etcd is asked only about an address that no known node has: news of the primary may overtake that of its node.</summary>
+    private async Task<string?> NameOfAsync(PrimaryAddress address, CancellationToken cancellationToken)
     {
         try
         {
-            _now = MemberOverlay.Apply(file, await Members.ReadAsync(store, cancellationToken).ConfigureAwait(false));
+            return In(_now) ?? In(MemberOverlay.Apply(file, await Members.ReadAsync(store, cancellationToken).ConfigureAwait(false)));
         }
         catch (PgClusterException)
         {
-            // Who follows the published primary says so.
+            return null;
         }
 
-        return _now;
+        string? In(ClusterConfig config) => config.Nodes.FirstOrDefault(n => n.Host == address.Host && n.Port == address.Port)?.Name;
     }
 
-    private async Task WriteAsync(ChannelWriter<PrimaryChange> output, PrimaryChangeKind kind, string? value, long revision, CancellationToken cancellationToken)
+    private async Task WriteAsync(ChannelWriter<PrimaryChange> output, StoreEvent seen, CancellationToken cancellationToken)
     {
-        var address = value is not null && PrimaryAddress.TryParse(value, out var parsed) ? parsed : null;
-        var nodes = (await NowAsync(cancellationToken).ConfigureAwait(false)).Nodes;
+        var address = PrimaryAddress.TryParse(seen.After?.Value, out var parsed) ? parsed : null;
+        var (kind, revision) = seen switch
+        {
+            StoreEvent.Put => (PrimaryChangeKind.Changed, seen.Revision),
+            StoreEvent.Delete => (PrimaryChangeKind.Removed, seen.Revision),
+            _ when _last is null => (PrimaryChangeKind.Current, seen.After?.ModRevision ?? seen.Revision),
+            _ => (PrimaryChangeKind.Gap, seen.Revision),
+        };
         var change = new PrimaryChange
         {
             Cluster = file.Name,
             Kind = kind,
-            Primary = address is null ? null : nodes.FirstOrDefault(n => n.Host == address.Host && n.Port == address.Port)?.Name,
+            Primary = address is null ? null : await NameOfAsync(address, cancellationToken).ConfigureAwait(false),
             Host = address?.Host,
             Port = address?.Port ?? 0,
             Previous = _last?.Primary,
@@ -202,7 +161,7 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
     {
         try
         {
-            var leader = LeaderRecord.FromJson((await store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value)?.Node;
+            var leader = (await store.GetLeaderAsync(cancellationToken).ConfigureAwait(false))?.Node;
             return (leader, leader is null ? "nobody leads" : $"{leader} leads");
         }
         catch (PgClusterException e)

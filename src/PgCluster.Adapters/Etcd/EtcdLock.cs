@@ -98,26 +98,6 @@ internal sealed class EtcdLock : IStoreLock
         }
     }
 
-    /// <summary>Who holds the lock.</summary>
-    public static async Task<StoreLockState?> FindOwnerAsync(EtcdClient client, string prefix, CancellationToken cancellationToken)
-    {
-        var (first, end) = client.Keys.ToRange(prefix);
-        var response = await client.ReadAsync(
-            new RangeRequest
-            {
-                Key = first,
-                RangeEnd = end,
-                Limit = 1,
-                SortTarget = RangeRequest.Types.SortTarget.Create,
-                SortOrder = RangeRequest.Types.SortOrder.Ascend,
-            },
-            client.StartBudget(cancellationToken)).ConfigureAwait(false);
-        return response.Kvs.Count == 0
-            ? null
-            : new StoreLockState(
-                client.Keys.FromWire(response.Kvs[0].Key), response.Kvs[0].CreateRevision, LockRecord.Read(response.Kvs[0].Value));
-    }
-
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {

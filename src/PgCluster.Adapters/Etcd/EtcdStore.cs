@@ -165,10 +165,16 @@ public sealed class EtcdStore : IClusterStore
         await EtcdLock.AcquireAsync(this, prefix, holder, timeToLive, timeout, cancellationToken).ConfigureAwait(false);
 
     /// <inheritdoc/>
-    public Task<StoreLockState?> GetLockAsync(string prefix, CancellationToken cancellationToken)
+    public async Task<StoreLockState?> GetLockAsync(string prefix, CancellationToken cancellationToken) =>
+        ToOwner(await ReadAsync(OldestOf(prefix), cancellationToken).ConfigureAwait(false));
+
+    /// <inheritdoc/>
+    public async Task<StoreSnapshot> GetSnapshotAsync(IReadOnlyList<string> keys, string prefix, string lockPrefix, CancellationToken cancellationToken)
     {
-        ObjectDisposedException.ThrowIf(_disposed != 0, this);
-        return EtcdLock.FindOwnerAsync(Client, prefix, cancellationToken);
+        var (first, end) = Client.Keys.ToRange(prefix);
+        RangeRequest[] ranges = [OldestOf(lockPrefix), new() { Key = first, RangeEnd = end }, .. keys.Select(key => new RangeRequest { Key = Client.Keys.ToWire(key) })];
+        var answers = await ReadTogetherAsync(ranges, cancellationToken).ConfigureAwait(false);
+        return new StoreSnapshot([.. answers.Skip(1).SelectMany(answer => answer.Kvs).Select(ToEntry)], ToOwner(answers[0]));
     }
 
     /// <inheritdoc/>
@@ -218,6 +224,31 @@ public sealed class EtcdStore : IClusterStore
             _open.TryRemove(ended, out _);
         }
     }
+
+    private async Task<RangeResponse[]> ReadTogetherAsync(RangeRequest[] ranges, CancellationToken cancellationToken)
+    {
+        ObjectDisposedException.ThrowIf(_disposed != 0, this);
+        try
+        {
+            var request = new TxnRequest { Success = { ranges.Select(range => new RequestOp { RequestRange = range }) } };
+            return [.. (await Client.CommitAsync(request, Client.StartBudget(cancellationToken)).ConfigureAwait(false)).Responses.Select(r => r.ResponseRange)];
+        }
+        catch (PgClusterException e) when (e.Reason == Reason.StoreFull)
+        {
+            // An etcd beyond its quota may refuse every transaction, even one that only reads. It still answers ranges.
+            var revision = await ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
+            return await Task.WhenAll(ranges.Select(range => ReadAsync(new RangeRequest(range) { Revision = revision }, cancellationToken))).ConfigureAwait(false);
+        }
+    }
+
+    private RangeRequest OldestOf(string prefix)
+    {
+        var (first, end) = Client.Keys.ToRange(prefix);
+        return new() { Key = first, RangeEnd = end, Limit = 1, SortTarget = RangeRequest.Types.SortTarget.Create, SortOrder = RangeRequest.Types.SortOrder.Ascend };
+    }
+
+    private StoreLockState? ToOwner(RangeResponse oldest) =>
+        oldest.Kvs is [var owner] ? new(Client.Keys.FromWire(owner.Key), owner.CreateRevision, LockRecord.Read(owner.Value)) : null;
 
     private StoreEntry ToEntry(KeyValue kv) =>
         new(Client.Keys.FromWire(kv.Key), kv.Value.ToStringUtf8(), kv.CreateRevision, kv.ModRevision, kv.Version);

@@ -1,6 +1,8 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Etcd;
+using PgCluster.Adapters.Pacemaker;
 using PgCluster.Adapters.Peers;
+using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Agent.Services;
 using PgCluster.Client;
@@ -9,6 +11,7 @@ using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Pacemaker;
 using PgCluster.Protos.Pgcm;
 using PgCluster.Protos.V1;
 
@@ -16,74 +19,80 @@ namespace PgCluster.Agent.Hosting;
 
 /// <summary>
 /// <c>pgcluster supervise</c>: the agent of one node, keeper of the poolers whose keeper is this agent. Whenever the cluster's nodes change it ends its work as on a restart
-/// and begins anew in the same process; while its node is none of them it waits and leaves the server alone.
+/// and begins anew in the same process; while its node is none of them it waits and leaves the server alone. Under Pacemaker the nodes are those of the file.
 /// </summary>
-internal static partial class SuperviseHost
+internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store, NodeParts parts, DaemonHandoff handoff, TimeProvider time, ILoggerFactory logs)
 {
     public static async Task<int> RunAsync(LoadedConfig loaded, string nodeName, bool rehearses, CancellationToken cancellationToken)
     {
         nodeName = loaded.Config.NodeNamed(nodeName);
-        if (loaded.Config.Manager == ClusterManager.Pacemaker)
-        {
-            var named = loaded.Config.Nodes.FirstOrDefault(n => n.Name == nodeName) ?? throw new PgClusterException(
-                Reason.NodeNotFound, $"no node is named {nodeName}; the configuration has {string.Join(", ", loaded.Config.Nodes.Select(n => n.Name))}") { Target = nodeName };
-            return await PacemakerHost.RunAsync(loaded, named, rehearses, cancellationToken).ConfigureAwait(false);
-        }
-
         var time = TimeProvider.System;
         using var signals = new StopSignals(cancellationToken);
         using var logs = Daemon.CreateLogs();
-        var log = logs.CreateLogger(typeof(SuperviseHost));
         var store = new EtcdStore(StoreOptions.From(loaded.Config), time, logs.CreateLogger<EtcdStore>());
         await using var _ = store.ConfigureAwait(false);
         var parts = new NodeParts(time, logs);
         await using var __ = parts.ConfigureAwait(false);
+        (NodeConfig Self, PacemakerTools Tools)? pacemaker = null;
+        if (loaded.Config is { Manager: ClusterManager.Pacemaker } config)
+        {
+            var self = config.Nodes.FirstOrDefault(n => n.Name == nodeName) ?? throw new PgClusterException(
+                Reason.NodeNotFound, $"no node is named {nodeName}; the configuration has {string.Join(", ", config.Nodes.Select(n => n.Name))}") { Target = nodeName };
+            var tools = new PacemakerTools(config.Pacemaker, time);
+            self = await PacemakerDataDirectory.CompleteAsync(self, tools, config.Pacemaker, time, logs.CreateLogger<PacemakerSupervisor>(), signals.Token).ConfigureAwait(false);
+            await parts.UseAsync(config, self).ConfigureAwait(false);
+            pacemaker = (self, tools);
+        }
+
         var handoff = await DaemonHandoff.StartAsync(loaded.Config, $"supervise-{nodeName}", rehearses, time, logs.CreateLogger<DaemonHandoff>(), signals.Token).ConfigureAwait(false);
         await using var ___ = handoff.ConfigureAwait(false);
+        var host = new SuperviseHost(loaded, store, parts, handoff, time, logs);
         while (!signals.Token.IsCancellationRequested)
         {
-            var attempt = handoff.Next;
-            var members = await ReadMembersAsync(store, log, signals.Token).ConfigureAwait(false);
-            var membership = new ClusterMembership(loaded.Config, members);
-            if (membership.Config.Nodes.FirstOrDefault(n => n.Name == membership.Config.NodeNamed(nodeName)) is { } member)
+            var replaced = pacemaker is { } under ? host.WorkAsync(under.Self, under.Tools, handoff.Next, signals.Token) : host.WorkOrWaitAsync(nodeName, handoff.Next, signals.Token);
+            if (await replaced.ConfigureAwait(false))
             {
-                var self = MemberRule.WithOwnPaths(loaded.Config, member, directory => File.Exists(Path.Combine(directory, "PG_VERSION")));
-                if (self != member)
-                {
-                    LogOwnPaths(log, member.DataDirectory, member.LogFile, self.DataDirectory, self.LogFile);
-                }
-
-                await parts.UseAsync(membership.Config, self).ConfigureAwait(false);
-                if (await RunAsync(loaded.File, self, membership, store, parts, handoff, attempt, time, logs, signals.Token).ConfigureAwait(false))
-                {
-                    await parts.DisposeAsync().ConfigureAwait(false);
-                    await handoff.EndStreamsAsync(signals.Token).ConfigureAwait(false);
-                    return 0;
-                }
-
-                continue;
-            }
-
-            await handoff.ReadyAsync(signals.Token).ConfigureAwait(false);
-            if (members.Records.GetValueOrDefault(nodeName) is { Removed: true } record)
-            {
-                LogRemoved(log, nodeName, record.By ?? "somebody");
-                await LeaveAsync(parts, record.StopServer, log).ConfigureAwait(false);
-            }
-            else
-            {
-                LogNoMember(log, nodeName, string.Join(", ", membership.Config.Nodes.Select(n => n.Name)));
-            }
-
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(signals.Token, attempt.Asked);
-            await MemberWatch.WaitForChangeAsync(store, membership, loaded.Config.Agent.ProbeInterval, time, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (attempt.Asked.IsCancellationRequested && await handoff.GiveAsync(attempt, parts.Poolers, parts.Memory, signals.Token).ConfigureAwait(false))
-            {
-                return 0;
+                await parts.DisposeAsync().ConfigureAwait(false);
+                await handoff.EndStreamsAsync(signals.Token).ConfigureAwait(false);
+                break;
             }
         }
 
         return 0;
+    }
+
+    /// <summary>Returns when the cluster's nodes have changed, a successor asks for the work, or the token ends it. True when a successor has it.</summary>
+    private async Task<bool> WorkOrWaitAsync(string nodeName, HandoffAttempt attempt, CancellationToken cancellationToken)
+    {
+        var log = logs.CreateLogger<SuperviseHost>();
+        var members = await ReadMembersAsync(store, log, cancellationToken).ConfigureAwait(false);
+        var membership = new ClusterMembership(loaded.Config, members);
+        if (membership.Config.Nodes.FirstOrDefault(n => n.Name == membership.Config.NodeNamed(nodeName)) is { } member)
+        {
+            var self = MemberRule.WithOwnPaths(loaded.Config, member, directory => File.Exists(Path.Combine(directory, "PG_VERSION")));
+            if (self != member)
+            {
+                LogOwnPaths(log, member.DataDirectory, member.LogFile, self.DataDirectory, self.LogFile);
+            }
+
+            await parts.UseAsync(membership.Config, self).ConfigureAwait(false);
+            return await WorkAsync(self, membership, attempt, cancellationToken).ConfigureAwait(false);
+        }
+
+        await handoff.ReadyAsync(cancellationToken).ConfigureAwait(false);
+        if (members.Records.GetValueOrDefault(nodeName) is { Removed: true } record)
+        {
+            LogRemoved(log, nodeName, record.By ?? "somebody");
+            await LeaveAsync(parts, record.StopServer, log).ConfigureAwait(false);
+        }
+        else
+        {
+            LogNoMember(log, nodeName, string.Join(", ", membership.Config.Nodes.Select(n => n.Name)));
+        }
+
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, attempt.Asked);
+        await MemberWatch.WaitForChangeAsync(store, membership, loaded.Config.Agent.ProbeInterval, time, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return await GiveIfAskedAsync(attempt, cancellationToken).ConfigureAwait(false);
     }
 
     private static async Task LeaveAsync(NodeParts parts, bool stopServer, ILogger log)
@@ -98,99 +107,67 @@ internal static partial class SuperviseHost
         }
     }
 
-    /// <summary>Works until the cluster's nodes have changed, a successor asks for the work, or the token ends it. True when a successor has it.</summary>
-    private static async Task<bool> RunAsync(
-        string? file, NodeConfig self, ClusterMembership membership, EtcdStore store, NodeParts parts, DaemonHandoff handoff, HandoffAttempt attempt, TimeProvider time, ILoggerFactory logs,
-        CancellationToken cancellationToken)
+    private async Task<bool> WorkAsync(NodeConfig self, ClusterMembership membership, HandoffAttempt attempt, CancellationToken cancellationToken)
     {
         var config = membership.Config;
-        var server = DaemonServer.Create(self.Agent, self.Http, config, handoff, time);
-        await using (server.ConfigureAwait(false))
+        var services = new NodeServices(self, config, store, parts, handoff, time, logs);
+        await using var _ = services.ConfigureAwait(false);
+        var node = new NodeSupervisor(
+            self, membership, parts.Server, store, services.Peers, services.Consensus, parts.Guard, time, logs.CreateLogger<NodeSupervisor>(),
+            ProductVersion.Text, Environment.MachineName, RoleHookProgram.Of(config.Roles, time));
+        await using var __ = node.ConfigureAwait(false);
+        var handover = new StopHandover(self.Name, config, store, services.Peers, time, logs.CreateLogger<StopHandover>());
+        var listening = services.ListenAsync(node, new FailoverMigration(config, store, new FailoverFlow(store, services.Peers, config, time)), loaded.File);
+        await handoff.PrepareAsync(() => Task.WhenAll(listening, node.LookAsync(cancellationToken))).ConfigureAwait(false);
+        await services.InheritAsync(cancellationToken).ConfigureAwait(false);
+        node.GoOnFrom(parts.Memory);
+
+        using var stop = new CancellationTokenSource();
+        var working = services.RunAsync(node, attempt, stop, handover.EndAsync);
+        var changed = membership.Changed.ContinueWith(_ => stop.CancelAsync(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+        var ending = StopWhenAskedAsync(handover, stop, cancellationToken);
+        await working.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await stop.CancelAsync().ConfigureAwait(false);
+        await Task.WhenAll(ending, membership.Changed.IsCompleted ? changed : Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await working.ConfigureAwait(false);
+        parts.Memory = node.Memory;
+        if (!attempt.Asked.IsCancellationRequested)
         {
-            var pgcmListener = new PgcmListener(self, config, handoff, time);
-            await using var __ = pgcmListener.ConfigureAwait(false);
-            using var peers = new GrpcClusterPeers(config, time);
-            var consensus = new HealthWatch(config, store, time, logs.CreateLogger<HealthWatch>());
-            var node = new NodeSupervisor(
-                self, membership, parts.Server, store, peers, consensus, parts.Guard, time, logs.CreateLogger<NodeSupervisor>(), ProductVersion.Text, Environment.MachineName, RoleHookProgram.Of(config.Roles, time));
-            await using var _ = node.ConfigureAwait(false);
-            var health = new HealthMonitor(self.Name, config, store, peers, time, logs.CreateLogger<HealthMonitor>());
-
-            var pgcm = new PgcmFailoverService(parts.Poolers, new FailoverMigration(config, store, new FailoverFlow(store, peers, config, time)), time);
-            server.Serve(
-                DaemonKeeper.BindService(new DaemonKeeperService(handoff)), NodeAgent.BindService(new NodeAgentService(node.Commands, new DataLossCheck(store, peers, config, time, self.Name))), PoolerKeeper.BindService(new PoolerKeeperService(parts.Poolers)),
-                Failover.BindService(pgcm));
-            new NodeEndpoints(node, parts.Poolers, health, new HealthGauges(health, consensus, config), config.Name, self.Name, file).Map(server.App);
-            var handover = new StopHandover(self.Name, config, store, peers, time, logs.CreateLogger<StopHandover>());
-
-            var serving = Task.Run(() => Task.WhenAll(server.StartAsync(), pgcmListener.StartAsync(pgcm)), CancellationToken.None);
-            await handoff.PrepareAsync(() => Task.WhenAll(serving, node.LookAsync(cancellationToken))).ConfigureAwait(false);
-            await handoff.ReadyAsync(cancellationToken).ConfigureAwait(false);
-            if (handoff.TakeInherited() is { } inherited)
-            {
-                parts.GoOnFrom(inherited);
-            }
-
-            node.GoOnFrom(parts.Memory);
-            server.Open();
-            pgcmListener.Open();
-            handoff.Orders.DrainAsync = deadline => Task.WhenAll(server.UntilUnusedAsync(deadline), pgcmListener.UntilUnusedAsync(deadline));
-            handoff.UntilAtRest = async token =>
-            {
-                await node.UntilAtRestAsync(token).ConfigureAwait(false);
-                await Task.WhenAll(server.UntilAtRestAsync(token), pgcmListener.UntilAtRestAsync(token)).ConfigureAwait(false);
-            };
-            using var stop = new CancellationTokenSource();
-            Task[] work =
-            [
-                node.RunAsync(stop.Token),
-                health.RunAsync(stop.Token, attempt.Asked),
-                consensus.RunAsync(stop.Token),
-                handover.EndAsync(stop.Token),
-                ServePgcmAsync(),
-                .. parts.Poolers.Select(p => KeptPoolers.ServeAsync(p, config, store, time, logs, stop.Token, attempt.Asked)),
-            ];
-            var changed = membership.Changed.ContinueWith(_ => stop.CancelAsync(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
-            var ending = StopWhenAskedAsync(handover, stop, cancellationToken);
-            try
-            {
-                await serving.ConfigureAwait(false);
-                await server.RunUntilAsync(work, stop.Token, attempt.Asked).ConfigureAwait(false);
-            }
-            finally
-            {
-                await stop.CancelAsync().ConfigureAwait(false);
-                await Task.WhenAll([ending, .. work]).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                if (membership.Changed.IsCompleted)
-                {
-                    await changed.ConfigureAwait(false);
-                }
-
-                parts.Memory = node.Memory;
-            }
-
-            if (!attempt.Asked.IsCancellationRequested)
-            {
-                return false;
-            }
-
-            // A leader renews its lease until its next agent does: that one may need seconds for its first look.
-            node.AwaitRelief();
-            if (!await handoff.GiveAsync(attempt, parts.Poolers, parts.Memory, cancellationToken).ConfigureAwait(false))
-            {
-                return false;
-            }
-
-            await node.UntilRelievedAsync().ConfigureAwait(false);
-            return true;
-
-            async Task ServePgcmAsync()
-            {
-                await serving.ConfigureAwait(false);
-                await pgcmListener.RunAsync(stop.Token, attempt.Asked).ConfigureAwait(false);
-            }
+            return false;
         }
+
+        // A leader renews its lease until its next agent does: that one may need seconds for its first round.
+        node.AwaitRelief();
+        if (!await GiveIfAskedAsync(attempt, cancellationToken).ConfigureAwait(false))
+        {
+            return false;
+        }
+
+        await node.UntilRelievedAsync().ConfigureAwait(false);
+        return true;
     }
+
+    private async Task<bool> WorkAsync(NodeConfig self, PacemakerTools pacemaker, HandoffAttempt attempt, CancellationToken cancellationToken)
+    {
+        var services = new NodeServices(self, loaded.Config, store, parts, handoff, time, logs);
+        await using (services.ConfigureAwait(false))
+        {
+            var servers = new ServerProbe(loaded.Config, time);
+            await using var _ = servers.ConfigureAwait(false);
+            var node = new PacemakerSupervisor(
+                self, loaded.Config, parts.Server, servers, pacemaker, store, time, logs.CreateLogger<PacemakerSupervisor>(), ProductVersion.Text, Environment.MachineName);
+            await using var __ = node.ConfigureAwait(false);
+            await Task.WhenAll(services.ListenAsync(node, new PacemakerMigration(node.Commands), loaded.File), node.LookAsync(cancellationToken)).ConfigureAwait(false);
+            await services.InheritAsync(cancellationToken).ConfigureAwait(false);
+            using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            await services.RunAsync(node, attempt, stop).ConfigureAwait(false);
+        }
+
+        return await GiveIfAskedAsync(attempt, cancellationToken).ConfigureAwait(false);
+    }
+
+    private async Task<bool> GiveIfAskedAsync(HandoffAttempt attempt, CancellationToken cancellationToken) =>
+        attempt.Asked.IsCancellationRequested && await handoff.GiveAsync(attempt, parts.Poolers, parts.Memory, cancellationToken).ConfigureAwait(false);
 
     /// <summary>Ends the work when the process is asked to: after its handover, which needs the agent at work.</summary>
     private static async Task StopWhenAskedAsync(StopHandover handover, CancellationTokenSource stop, CancellationToken asked)

@@ -9,17 +9,17 @@ using PgCluster.Protos.V1;
 namespace PgCluster.Agent.Services;
 
 /// <summary>The agent API of one node on the wire.</summary>
-internal sealed class NodeAgentService(INodeAgent node, DataLossCheck dataLoss) : NodeAgent.NodeAgentBase
+internal sealed class NodeAgentService(AgentCommands node, DataLossCheck dataLoss) : NodeAgent.NodeAgentBase
 {
     public override async Task<GetStatusResponse> GetStatus(GetStatusRequest request, ServerCallContext context) =>
         new() { StatusJson = (await node.GetStatusAsync(context.CancellationToken).ConfigureAwait(false)).ToJson() };
 
     public override async Task<VoteResponse> Vote(VoteRequest request, ServerCallContext context) =>
-        new() { StatusJson = (await node.VoteAsync(context.CancellationToken).ConfigureAwait(false)).ToJson() };
+        new() { StatusJson = (await Native("asked for its vote").VoteAsync(context.CancellationToken).ConfigureAwait(false)).ToJson() };
 
     public override async Task<VouchResponse> Vouch(VouchRequest request, ServerCallContext context)
     {
-        await node.VouchAsync(request.Leader, request.Term, request.StoreIsFull, context.CancellationToken).ConfigureAwait(false);
+        await Native("asked to vouch").VouchAsync(request.Leader, request.Term, request.StoreIsFull, context.CancellationToken).ConfigureAwait(false);
         return new();
     }
 
@@ -50,14 +50,14 @@ internal sealed class NodeAgentService(INodeAgent node, DataLossCheck dataLoss) 
 
     public override async Task<StopPrimaryResponse> StopPrimary(StopPrimaryRequest request, ServerCallContext context)
     {
-        var shutdown = await node.StopPrimaryAsync(
+        var shutdown = await Native("stopped").StopPrimaryAsync(
             PeerMessages.FromWire(request.Operation), request.Target, TimeSpan.FromMilliseconds(request.ExpiryMs), context.CancellationToken).ConfigureAwait(false);
         return new() { Clean = shutdown.Clean, CheckpointLsn = shutdown.CheckpointLsn.Value, Timeline = shutdown.Timeline };
     }
 
     public override async Task<RestartPrimaryResponse> RestartPrimary(RestartPrimaryRequest request, ServerCallContext context)
     {
-        await node.RestartPrimaryAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken).ConfigureAwait(false);
+        await Native("started").RestartPrimaryAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken).ConfigureAwait(false);
         return new();
     }
 
@@ -70,12 +70,12 @@ internal sealed class NodeAgentService(INodeAgent node, DataLossCheck dataLoss) 
     {
         var operation = PeerMessages.FromWire(request.Operation);
         await dataLoss.RefuseAsync(CallerAccess.NamesOf(context), operation, node, context.CancellationToken).ConfigureAwait(false);
-        return PeerMessages.ToWire(await node.PromoteAsync(operation, context.CancellationToken).ConfigureAwait(false));
+        return PeerMessages.ToWire(await Native("promoted").PromoteAsync(operation, context.CancellationToken).ConfigureAwait(false));
     }
 
     public override async Task<FollowResponse> Follow(FollowRequest request, ServerCallContext context)
     {
-        await node.FollowAsync(
+        await Native("made a standby of another").FollowAsync(
             PeerMessages.FromWire(request.Operation),
             new UpstreamAddress(request.UpstreamName, request.UpstreamHost, request.UpstreamPort), context.CancellationToken).ConfigureAwait(false);
         return new() { Streaming = true };
@@ -83,31 +83,31 @@ internal sealed class NodeAgentService(INodeAgent node, DataLossCheck dataLoss) 
 
     public override async Task<SurveyResponse> Survey(SurveyRequest request, ServerCallContext context) => new()
     {
-        SurveyJson = (await node.SurveyAsync([.. request.Others.Select(PeerMessages.FromWire)], context.CancellationToken).ConfigureAwait(false)).ToJson(),
+        SurveyJson = (await Native("taken under management").SurveyAsync([.. request.Others.Select(PeerMessages.FromWire)], context.CancellationToken).ConfigureAwait(false)).ToJson(),
     };
 
     public override async Task<AdoptResponse> Adopt(AdoptRequest request, ServerCallContext context)
     {
-        await node.AdoptAsync(
+        await Native("adopted").AdoptAsync(
             PeerMessages.FromWire(request.Operation), request.SystemIdentifier, PeerMessages.FromWire(request.Upstream), context.CancellationToken).ConfigureAwait(false);
         return new();
     }
 
     public override async Task<MakeServerResponse> MakeServer(MakeServerRequest request, ServerCallContext context) => new()
     {
-        SystemIdentifier = await node.MakeServerAsync(
+        SystemIdentifier = await Native("made").MakeServerAsync(
             PeerMessages.FromWire(request.Operation), request.Locale, request.Encoding, context.CancellationToken).ConfigureAwait(false),
     };
 
     public override async Task<BeginServerResponse> BeginServer(BeginServerRequest request, ServerCallContext context)
     {
-        await node.BeginServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken).ConfigureAwait(false);
+        await Native("begun").BeginServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken).ConfigureAwait(false);
         return new();
     }
 
     public override async Task<DiscardServerResponse> DiscardServer(DiscardServerRequest request, ServerCallContext context) => new()
     {
-        Discarded = await node.DiscardServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken).ConfigureAwait(false),
+        Discarded = await Native("discarded").DiscardServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken).ConfigureAwait(false),
     };
 
     public override async Task<InspectRejoinResponse> InspectRejoin(InspectRejoinRequest request, ServerCallContext context) =>
@@ -124,7 +124,7 @@ internal sealed class NodeAgentService(INodeAgent node, DataLossCheck dataLoss) 
 
     public override async Task<RestartServerResponse> RestartServer(RestartServerRequest request, ServerCallContext context)
     {
-        await node.RestartServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken).ConfigureAwait(false);
+        await Native("restarted").RestartServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken).ConfigureAwait(false);
         return new();
     }
 
@@ -135,8 +135,12 @@ internal sealed class NodeAgentService(INodeAgent node, DataLossCheck dataLoss) 
 
     public override async Task<AdjustRolesResponse> AdjustRoles(AdjustRolesRequest request, ServerCallContext context) => new()
     {
-        PlanJson = RolePlanJson.ToJson(await node.AdjustRolesAsync(
+        PlanJson = RolePlanJson.ToJson(await Native("given a role").AdjustRolesAsync(
             new RoleAdjustmentRequest { MaxSteps = request.MaxSteps, PlanOnly = request.PlanOnly, Why = request.Why, Actor = request.Actor, Certificate = CallerAccess.NamesOf(context)?[0] },
             context.CancellationToken).ConfigureAwait(false)),
     };
+
+    /// <summary>The agent that manages its server itself: nothing is done behind Pacemaker's back.</summary>
+    private NodeCommands Native(string what) => node as NodeCommands ?? throw new PgClusterException(
+        Reason.NotSupportedHere, $"Pacemaker holds this cluster together, so the server of {node.Name} is not {what} by its agent: use Pacemaker's own tools for that") { Target = node.Name };
 }

@@ -4,6 +4,7 @@ using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Maintenance;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 
@@ -13,59 +14,20 @@ namespace PgCluster.Engine.Election;
 /// One look at who may lead next: what the store says, the votes of all agents, and the verdict. Whoever wins takes the leadership only if the store still
 /// says what it said here.
 /// </summary>
-public sealed class ElectionBallot
+public sealed class ElectionBallot(ClusterState state)
 {
     // A node that is slow must not hold up a takeover that needs nothing of it.
     private static readonly TimeSpan GraceForTheRest = TimeSpan.FromMilliseconds(250);
 
-    private ElectionBallot(
-        StoreEntry? leader, StoreEntry? beat, StoreEntry? lastLeader, StoreEntry? operation, StoreEntry? synchronous, StoreEntry? suspended, StoreEntry? cluster,
-        IReadOnlyDictionary<string, NodeSuspension> suspendedNodes)
-    {
-        Cluster = ClusterIdentity.FromJson(cluster?.Value);
-        LeaderEntry = leader;
-        Leader = LeaderRecord.FromJson(leader?.Value);
-        Beat = beat;
-        LastLeader = LastLeader.FromJson(lastLeader?.Value);
-        Operation = OperationDecision.FromJson(operation?.Value);
-        Synchronous = SynchronousPolicyRecord.FromJson(synchronous?.Value);
-        Unchanged = [Same(StoreKeys.LastLeader, lastLeader), Same(StoreKeys.Operation, operation), Same(StoreKeys.Synchronous, synchronous), Same(StoreKeys.Cluster, cluster)];
-        IsSuspended = suspended is not null;
-        SuspendedNodes = suspendedNodes;
-    }
-
-    /// <summary>The leader's key as it was read; null when it was absent.</summary>
-    public StoreEntry? LeaderEntry { get; }
-
-    /// <summary>Who leads; null when nobody does. An election may be held only then, or when the leader has been silent for too long.</summary>
-    public LeaderRecord? Leader { get; }
-
-    /// <summary>The leader's latest beat; null when there never was one.</summary>
-    public StoreEntry? Beat { get; }
-
-    /// <summary>What makes void a takeover from a leader that has been silent, when it is heard of all the same.</summary>
-    public StoreCondition StillSilent => Same(StoreKeys.LeaderHeartbeat, Beat);
-
-    /// <summary>Which database system the cluster is; null when nobody has said so.</summary>
-    public ClusterIdentity? Cluster { get; }
+    /// <summary>What the store said. An election may be held only when nobody leads, or the leader has been silent for too long.</summary>
+    public ClusterState State => state;
 
     /// <summary>Who led last.</summary>
-    public LastLeader? LastLeader { get; private set; }
-
-    /// <summary>The operation of the last decision.</summary>
-    public OperationDecision? Operation { get; }
-
-    /// <summary>The synchronous policies that hold.</summary>
-    public SynchronousPolicyRecord? Synchronous { get; }
-
-    /// <summary>True while nobody may take over by himself.</summary>
-    public bool IsSuspended { get; }
-
-    /// <summary>The nodes out of service: they vote, and do not lead.</summary>
-    public IReadOnlyDictionary<string, NodeSuspension> SuspendedNodes { get; }
+    public LastLeader? LastLeader { get; private set; } = state.LastLeader;
 
     /// <summary>What makes a takeover void when it does not hold any more.</summary>
-    public IReadOnlyList<StoreCondition> Unchanged { get; }
+    public IReadOnlyList<StoreCondition> Unchanged =>
+        [state.Unchanged(StoreKeys.LastLeader), state.Unchanged(StoreKeys.Operation), state.Unchanged(StoreKeys.Synchronous), state.Unchanged(StoreKeys.Cluster)];
 
     /// <summary>The verdict; null before <see cref="VoteAsync"/>.</summary>
     public ElectionVerdict? Verdict { get; private set; }
@@ -74,22 +36,8 @@ public sealed class ElectionBallot
     public IReadOnlyList<string>? Voters { get; private set; }
 
     /// <summary>Reads the store.</summary>
-    public static async Task<ElectionBallot> ReadAsync(IClusterStore store, CancellationToken cancellationToken)
-    {
-        // The leader first: what is read after that is at least as new as its absence.
-        var leader = await store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false);
-        var beat = store.GetAsync(StoreKeys.LeaderHeartbeat, cancellationToken);
-        var last = store.GetAsync(StoreKeys.LastLeader, cancellationToken);
-        var operation = store.GetAsync(StoreKeys.Operation, cancellationToken);
-        var synchronous = store.GetAsync(StoreKeys.Synchronous, cancellationToken);
-        var suspended = store.GetAsync(StoreKeys.Suspended, cancellationToken);
-        var cluster = store.GetAsync(StoreKeys.Cluster, cancellationToken);
-        var suspendedNodes = NodeSuspensions.ReadAsync(store, cancellationToken);
-        await Task.WhenAll(beat, last, operation, synchronous, suspended, cluster, suspendedNodes).ConfigureAwait(false);
-        return new ElectionBallot(
-            leader, await beat.ConfigureAwait(false), await last.ConfigureAwait(false), await operation.ConfigureAwait(false), await synchronous.ConfigureAwait(false), await suspended.ConfigureAwait(false),
-            await cluster.ConfigureAwait(false), await suspendedNodes.ConfigureAwait(false));
-    }
+    public static async Task<ElectionBallot> ReadAsync(IClusterStore store, ClusterConfig config, CancellationToken cancellationToken) =>
+        new(await ClusterState.ReadAsync(store, config, cancellationToken).ConfigureAwait(false));
 
     /// <summary>For a rehearsal: as if the last leader had been guarded, which a mode without automatic failover leaves out.</summary>
     public ElectionBallot AsGuarded()
@@ -131,9 +79,9 @@ public sealed class ElectionBallot
                 var (report, silence) = a.Answer.IsCompletedSuccessfully ? a.Answer.Result : (null, "its agent has not answered yet");
                 return new ElectionNode(
                     a.Node.Name, a.Node.FailureDomain, a.Node.Weight, report?.Postgres, silence,
-                    a.Node.NoFailover ? "is marked no_failover" : SuspendedNodes.TryGetValue(a.Node.Name, out var suspended) ? $"is {suspended}" : report?.CannotLead, isHealthy(a.Node.Name));
+                    a.Node.NoFailover ? "is marked no_failover" : state.SuspendedNodes.TryGetValue(a.Node.Name, out var suspended) ? $"is {suspended}" : report?.CannotLead, isHealthy(a.Node.Name));
             })],
-            LastLeader, Synchronous, config.Failover.MaxLag));
+            LastLeader, state.Synchronous, config.Failover.MaxLag));
 
         async Task EnoughAsync()
         {
@@ -161,7 +109,4 @@ public sealed class ElectionBallot
             return (null, "its agent does not answer in time");
         }
     }
-
-    private static StoreCondition Same(string key, StoreEntry? entry) =>
-        entry is null ? new StoreCondition.Absent(key) : new StoreCondition.ModRevisionIs(key, entry.ModRevision);
 }

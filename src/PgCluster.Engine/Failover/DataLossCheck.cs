@@ -2,6 +2,7 @@ using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 
@@ -25,7 +26,7 @@ public sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Clus
 
     /// <summary>The same by the target's own agent, which believes neither the caller's plan nor the caller's configuration.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NotPermitted"/>.</exception>
-    public async Task RefuseAsync(IReadOnlyList<string>? names, OperationToken operation, INodeAgent self, CancellationToken cancellationToken)
+    public async Task RefuseAsync(IReadOnlyList<string>? names, OperationToken operation, ICommonNodeAgent self, CancellationToken cancellationToken)
     {
         if (names is null || CertificateRoles.MayLoseData(config, names))
         {
@@ -33,13 +34,13 @@ public sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Clus
         }
 
         // A primary that has stopped for this operation makes it a planned one.
-        var leader = LeaderRecord.FromJson((await store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value);
+        var leader = await store.GetLeaderAsync(cancellationToken).ConfigureAwait(false);
         if (leader?.YieldsTo == operation.Id || leader?.Node == target)
         {
             return;
         }
 
-        var last = LastLeader.FromJson((await store.GetAsync(StoreKeys.LastLeader, cancellationToken).ConfigureAwait(false))?.Value);
+        var last = await store.GetLastLeaderAsync(cancellationToken).ConfigureAwait(false);
         var server = (await self.GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres;
         if (await FindRiskAsync(server, last?.Node, cancellationToken).ConfigureAwait(false) is { } risk)
         {
@@ -50,7 +51,7 @@ public sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Clus
     /// <summary>Asks the other standbys. Why commits of <paramref name="old"/> may be lost; null when the target has them all.</summary>
     internal async Task<string?> FindRiskAsync(PostgresStatus server, string? old, CancellationToken cancellationToken)
     {
-        var policy = SynchronousPolicyRecord.FromJson((await store.GetAsync(StoreKeys.Synchronous, cancellationToken).ConfigureAwait(false))?.Value);
+        var policy = await store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false);
         using var budget = new CancellationTokenSource(config.Failover.HealthCheckTimeout / 2, time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
         var others = await Task.WhenAll(config.Nodes

@@ -145,7 +145,4 @@ internal static partial class HealthLog
 
     [LoggerMessage(2310, LogLevel.Warning, "Watch of the nodes' health failed; tried again: {Error}")]
     public static partial void WatchFailed(ILogger logger, string error);
-
-    [LoggerMessage(2311, LogLevel.Warning, "Watch of the nodes' health ended; started again")]
-    public static partial void WatchEnded(ILogger logger);
 }

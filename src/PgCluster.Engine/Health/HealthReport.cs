@@ -12,17 +12,7 @@ public sealed record HealthReport(string Observer, DateTimeOffset WrittenAt, IRe
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.HealthReport);
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
-    public static HealthReport? FromJson(string json)
-    {
-        try
-        {
-            return JsonSerializer.Deserialize(json, EngineJson.Default.HealthReport) is { Observer.Length: > 0, Votes: not null } report ? report : null;
-        }
-        catch (JsonException)
-        {
-            return null;
-        }
-    }
+    public static HealthReport? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.HealthReport) is { Observer.Length: > 0, Votes: not null } read ? read : null;
 }
 
 /// <summary>

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 
@@ -25,46 +26,24 @@ public sealed class HealthWatch(ClusterConfig config, IClusterStore store, TimeP
     /// <summary>Follows until <paramref name="cancellationToken"/> ends it.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
+        var key = new KeyLoop(store, StoreKeys.Health, isPrefix: true, Retry, time, e => HealthLog.WatchFailed(logger, e.Message));
+        var heard = 0L;
         try
         {
-            while (true)
-            {
-                try
-                {
-                    await FollowAsync(cancellationToken).ConfigureAwait(false);
-                    cancellationToken.ThrowIfCancellationRequested();
-                    HealthLog.WatchEnded(logger);
-                }
-                catch (PgClusterException e)
-                {
-                    HealthLog.WatchFailed(logger, e.Message);
-                }
-
-                await Task.Delay(Retry, time, cancellationToken).ConfigureAwait(false);
-            }
+            await key.RunAsync(ApplyAsync, cancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
         }
-    }
 
-    private async Task FollowAsync(CancellationToken cancellationToken)
-    {
-        var range = await store.ListAsync(StoreKeys.Health, cancellationToken).ConfigureAwait(false);
-        _ledger.Replace(range);
-        var watch = await store.WatchAsync(StoreKeys.Health, isPrefix: true, range.Revision + 1, cancellationToken).ConfigureAwait(false);
-        await using (watch.ConfigureAwait(false))
+        async Task ApplyAsync(StoreEvent change)
         {
-            var heard = time.GetTimestamp();
-            await foreach (var change in watch.ReadAllAsync(cancellationToken).ConfigureAwait(false))
+            // After a silence this may be the first of many that waited, this process having been frozen or cut off: old words that would look fresh.
+            var late = time.GetElapsedTime(heard) >= config.Health.FailoverTimeout / 2;
+            heard = time.GetTimestamp();
+            if (change is StoreEvent.Current || late || !_ledger.Apply(change))
             {
-                // After a silence this may be the first of many that waited, this process having been frozen or cut off: old words that would look fresh.
-                var late = time.GetElapsedTime(heard) >= config.Health.FailoverTimeout / 2;
-                heard = time.GetTimestamp();
-                if (late || !_ledger.Apply(change))
-                {
-                    _ledger.Replace(await store.ListAsync(StoreKeys.Health, cancellationToken).ConfigureAwait(false));
-                }
+                _ledger.Replace((change as StoreEvent.Current ?? await key.ReadAsync(cancellationToken).ConfigureAwait(false)).Range);
             }
         }
     }

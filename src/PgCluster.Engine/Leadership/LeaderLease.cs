@@ -85,7 +85,7 @@ public sealed partial class LeaderLease(
         try
         {
             var commit = await store.CommitAsync(
-                [current is null ? new StoreCondition.Absent(StoreKeys.Leader) : new StoreCondition.ModRevisionIs(StoreKeys.Leader, current.ModRevision), .. conditions],
+                [StoreCondition.Unchanged(StoreKeys.Leader, current), .. conditions],
                 [
                     new StoreOperation.Put(StoreKeys.Leader, hold.Record.ToJson(), lease),
                     new StoreOperation.Put(StoreKeys.LastLeader, hold.Said.ToJson()),

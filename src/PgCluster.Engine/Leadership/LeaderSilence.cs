@@ -27,8 +27,8 @@ public sealed class LeaderSilence(TimeProvider time)
 
     /// <summary>How long until <paramref name="leader"/> has been silent for its whole lease; null when that cannot be counted, and only the store can end the lease.</summary>
     /// <param name="leader">The leader.</param>
-    /// <param name="last">What it said; it must have been read after <paramref name="leader"/>.</param>
-    /// <param name="beat">Its beat as it was read, after <paramref name="leader"/>.</param>
+    /// <param name="last">What it said; it must not have been read before <paramref name="leader"/>.</param>
+    /// <param name="beat">Its beat as it was read, not before <paramref name="leader"/>.</param>
     public TimeSpan? UntilOver(LeaderRecord leader, LastLeader? last, StoreEntry? beat) => Until(leader, last, beat, static t => t.TimeToLive);
 
     /// <summary>As <see cref="UntilOver"/>, until its guard has killed its server: from then on a vote takes nothing from it any more.</summary>

@@ -1,6 +1,7 @@
 using System.Globalization;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Leadership;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 
@@ -28,7 +29,7 @@ public static class GuardWait
         var budget = config.Leader.Ttl + BeyondTheLease;
         var began = time.GetTimestamp();
         var saidAt = 0L;
-        while (LeaderRecord.FromJson((await store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value) is { } leader)
+        while (await store.GetLeaderAsync(cancellationToken).ConfigureAwait(false) is { } leader)
         {
             var entry = await store.GetAsync(StoreKeys.LastLeader, cancellationToken).ConfigureAwait(false);
             var isOff = LastLeader.FromJson(entry?.Value) is { Unguarded: true } last && last.Term == leader.Term;

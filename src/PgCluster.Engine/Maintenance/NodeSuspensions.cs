@@ -14,29 +14,11 @@ public static class NodeSuspensions
     private static readonly TimeSpan LongestDrain = TimeSpan.FromDays(1);
 
     /// <summary>Every node out of service, by name.</summary>
-    public static async Task<IReadOnlyDictionary<string, NodeSuspension>> ReadAsync(IClusterStore store, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(store);
-        return (await store.ListAsync(StoreKeys.SuspendedNodes, cancellationToken).ConfigureAwait(false)).Entries
-            .Select(e => FromJson(e.Value)).OfType<NodeSuspension>().ToDictionary(s => s.Name, StringComparer.Ordinal);
-    }
+    public static async Task<IReadOnlyDictionary<string, NodeSuspension>> ReadAsync(IClusterStore store, CancellationToken cancellationToken) =>
+        From((await store.ListAsync(StoreKeys.SuspendedNodes, cancellationToken).ConfigureAwait(false)).Entries);
 
-    /// <summary>As <see cref="ReadAsync"/>, for an agent: what is over and still stands is ended.</summary>
-    public static async Task<IReadOnlyDictionary<string, NodeSuspension>> KeepAsync(IClusterStore store, TimeProvider time, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(store);
-        ArgumentNullException.ThrowIfNull(time);
-        var standing = new Dictionary<string, NodeSuspension>(StringComparer.Ordinal);
-        foreach (var entry in (await store.ListAsync(StoreKeys.SuspendedNodes, cancellationToken).ConfigureAwait(false)).Entries)
-        {
-            if (FromJson(entry.Value) is { } suspension && !await SuspensionEnd.TryAsync(store, entry, suspension.Until, time, cancellationToken).ConfigureAwait(false))
-            {
-                standing[suspension.Name] = suspension;
-            }
-        }
-
-        return standing;
-    }
+    internal static Dictionary<string, NodeSuspension> From(IEnumerable<StoreEntry> entries) =>
+        entries.Select(e => FromJson(e.Value)).OfType<NodeSuspension>().DistinctBy(s => s.Name).ToDictionary(s => s.Name, StringComparer.Ordinal);
 
     /// <summary>Takes a node out of service, or changes how long and why.</summary>
     public static async Task PutAsync(IClusterStore store, NodeSuspension suspension, TimeSpan? length, CancellationToken cancellationToken)
@@ -100,5 +82,5 @@ public static class NodeSuspensions
 
     private static string ToJson(NodeSuspension suspension) => JsonSerializer.Serialize(suspension, EngineJson.Default.NodeSuspension);
 
-    private static NodeSuspension? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.NodeSuspension);
+    internal static NodeSuspension? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.NodeSuspension);
 }

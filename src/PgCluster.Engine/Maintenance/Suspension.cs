@@ -23,15 +23,6 @@ public static class Suspension
         return FromJson((await store.GetAsync(StoreKeys.Suspended, cancellationToken).ConfigureAwait(false))?.Value);
     }
 
-    /// <summary>Whether a suspension holds, for an agent: one that is over and still stands is ended.</summary>
-    public static async Task<bool> HoldsAsync(IClusterStore store, TimeProvider time, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(store);
-        ArgumentNullException.ThrowIfNull(time);
-        return await store.GetAsync(StoreKeys.Suspended, cancellationToken).ConfigureAwait(false) is { } entry
-            && !await SuspensionEnd.TryAsync(store, entry, FromJson(entry.Value)?.Until, time, cancellationToken).ConfigureAwait(false);
-    }
-
     /// <summary>Refuses to change or end what somebody else has asked for: they may be at work, and rely on it.</summary>
     /// <param name="standing">The suspension that holds; null when none does.</param>
     /// <param name="actor">user@host of who asks.</param>
@@ -82,7 +73,7 @@ public static class Suspension
                 RefuseOthers(FromJson(standing?.Value), owner, force);
             }
             while (!(await store.CommitAsync(
-                [standing is null ? new StoreCondition.Absent(StoreKeys.Suspended) : new StoreCondition.ModRevisionIs(StoreKeys.Suspended, standing.ModRevision)],
+                [StoreCondition.Unchanged(StoreKeys.Suspended, standing)],
                 [new StoreOperation.Put(StoreKeys.Suspended, ToJson(suspension), lease)],
                 cancellationToken).ConfigureAwait(false)).Succeeded);
         }

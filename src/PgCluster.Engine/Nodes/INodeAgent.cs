@@ -18,14 +18,45 @@ public sealed record OperationToken(string Id, string LockKey, long LockRevision
 public sealed record Promotion(int Timeline, string Address, long Revision, double PromotedMs, double PublishedMs);
 
 /// <summary>
-/// The agent beside one PostgreSQL. Errors are <see cref="PgClusterException"/>: <see cref="Reason.AgentUnreachable"/> when it does not answer,
+/// The agent beside one PostgreSQL, under either manager. Errors are <see cref="PgClusterException"/>: <see cref="Reason.AgentUnreachable"/> when it does not answer,
 /// <see cref="Reason.LockLost"/> when it does not find the caller's lock in the store.
 /// </summary>
-public interface INodeAgent
+public interface ICommonNodeAgent
 {
     /// <summary>What the agent sees now.</summary>
     Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken);
 
+    /// <summary>What a failover would empty: see <see cref="IPostgresServer.GetUnloggedTablesAsync"/>.</summary>
+    Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken);
+
+    /// <summary>Client sessions with a transaction open for longer than that.</summary>
+    Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken);
+
+    /// <summary>Terminates these sessions; returns how many were there.</summary>
+    Task<int> TerminateSessionsAsync(OperationToken operation, IReadOnlyList<int> pids, CancellationToken cancellationToken);
+
+    /// <summary>CHECKPOINT.</summary>
+    Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken);
+
+    /// <summary>Returns when the standby has replayed past <paramref name="lsn"/>, with what it has replayed.</summary>
+    Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken);
+
+    /// <summary>Every session of a client, oldest first.</summary>
+    Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken);
+
+    /// <summary>How the node could come back behind <paramref name="upstream"/>, and what a copy would bring over. Changes nothing.</summary>
+    Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken);
+
+    /// <summary>
+    /// Brings the node back behind <paramref name="upstream"/> and returns when its server runs as a standby. <see cref="Reason.PlanStale"/> when that takes more
+    /// than was ordered, or the node leads by now: nothing was done.
+    /// </summary>
+    Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken);
+}
+
+/// <summary>An agent that also starts, stops and promotes its server. Under Pacemaker these calls are answered with <see cref="Reason.NotSupportedHere"/>.</summary>
+public interface INodeAgent : ICommonNodeAgent
+{
     /// <summary>
     /// Takes the node's standby off whatever it streams from, and says what it has. <see cref="Reason.PlanStale"/> while somebody leads: nothing was done.
     /// </summary>
@@ -37,18 +68,6 @@ public interface INodeAgent
     /// </summary>
     Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken);
 
-    /// <summary>Client sessions with a transaction open for longer than that.</summary>
-    Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken);
-
-    /// <summary>What a failover would empty: see <see cref="IPostgresServer.GetUnloggedTablesAsync"/>.</summary>
-    Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken);
-
-    /// <summary>Terminates these sessions; returns how many were there.</summary>
-    Task<int> TerminateSessionsAsync(OperationToken operation, IReadOnlyList<int> pids, CancellationToken cancellationToken);
-
-    /// <summary>CHECKPOINT.</summary>
-    Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken);
-
     /// <summary>
     /// Stops the primary (fast), after a last look whether <paramref name="target"/> streams from it. The agent starts it again as a primary when
     /// the operation is not decided within <paramref name="expiry"/>.
@@ -58,9 +77,6 @@ public interface INodeAgent
 
     /// <summary>Starts it again as the primary it was. <see cref="Reason.PlanStale"/> when the operation was decided for its target.</summary>
     Task RestartPrimaryAsync(OperationToken operation, CancellationToken cancellationToken);
-
-    /// <summary>Returns when the standby has replayed past <paramref name="lsn"/>, with what it has replayed.</summary>
-    Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken);
 
     /// <summary>
     /// Decides the operation in the store for this node, promotes it and publishes its address.
@@ -93,24 +109,12 @@ public interface INodeAgent
     /// <summary>Removes what <see cref="MakeServerAsync"/> made for this operation, and nothing else. False when nothing is there. The lock need not be held.</summary>
     Task<bool> DiscardServerAsync(OperationToken operation, CancellationToken cancellationToken);
 
-    /// <summary>How the node could come back behind <paramref name="upstream"/>, and what a copy would bring over. Changes nothing.</summary>
-    Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken);
-
-    /// <summary>
-    /// Brings the node back behind <paramref name="upstream"/> and returns when its server runs as a standby. <see cref="Reason.PlanStale"/> when that takes more
-    /// than was ordered, or the node leads by now: nothing was done.
-    /// </summary>
-    Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken);
-
     /// <summary>
     /// Restarts the node's PostgreSQL as what it is, and returns when it accepts connections. A leader goes on leading meanwhile; one whose server does not come
     /// back steps down. Once the server was told to stop it is started again, also when the caller is gone.
     /// </summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/> when it does not run: nothing was done; <see cref="Reason.PostgresUnavailable"/> when it did not come back.</exception>
     Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken);
-
-    /// <summary>Every session of a client, oldest first.</summary>
-    Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken);
 
     /// <summary>One round of the leader's role loop, at once; returns what was changed, or with <see cref="RoleAdjustmentRequest.PlanOnly"/> what would be.</summary>
     /// <exception cref="PgClusterException">

@@ -24,7 +24,7 @@ internal sealed class NodeAdvice
         }
 
         var began = _node.History.Now;
-        var ballot = await ElectionBallot.ReadAsync(_node.Store, cancellationToken).ConfigureAwait(false);
+        var ballot = await ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
 
         // In this mode no leader is guarded, which forbids an election: the question is who would win if there were one.
         var verdict = await ballot.AsGuarded().VoteAsync(

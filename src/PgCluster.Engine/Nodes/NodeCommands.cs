@@ -4,12 +4,13 @@ using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.Rejoin;
 using PgCluster.Engine.Roles;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Nodes;
 
 /// <summary>What an agent does for others: answers, votes, and the commands of whoever holds the cluster's lock.</summary>
-public sealed class NodeCommands : INodeAgent
+public sealed class NodeCommands : AgentCommands, INodeAgent
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
 
@@ -24,15 +25,7 @@ public sealed class NodeCommands : INodeAgent
 
     internal NodeCommands(
         NodeContext node, NodeLeader leader, NodePromotion takeover, NodeFailsafe failsafe, NodeRejoin rejoin, RoleLoop roles, CancellationToken stopping)
-    {
-        _node = node;
-        _leader = leader;
-        _takeover = takeover;
-        _failsafe = failsafe;
-        _rejoin = rejoin;
-        _roles = roles;
-        _stopping = stopping;
-    }
+        : base(node) => (_node, _leader, _takeover, _failsafe, _rejoin, _roles, _stopping) = (node, leader, takeover, failsafe, rejoin, roles, stopping);
 
     /// <summary>What still watches over a server that an operation stopped.</summary>
     internal Task Deadman => _deadman;
@@ -40,40 +33,14 @@ public sealed class NodeCommands : INodeAgent
     /// <summary>Until no operation has this server stopped: one that has, and is forgotten, is settled first. Whatever has been settled since is not waited for.</summary>
     internal async Task UntilSettledAsync()
     {
-        while (_node.StoppedFor is not null && !_deadman.IsCompleted)
+        while (_node.Intent.StoppedFor is not null && !_deadman.IsCompleted)
         {
             await Task.WhenAny(_deadman, Task.Delay(BetweenLooks, _node.Time)).ConfigureAwait(false);
         }
     }
 
-    /// <summary>What the agent sees now.</summary>
-    public async Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken)
-    {
-        var status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
-        _node.Status = status;
-        return _node.Describe(status);
-    }
-
-    /// <summary>What a failover would empty.</summary>
-    public Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken) => _node.Server.GetUnloggedTablesAsync(cancellationToken);
-
-    /// <summary>Client sessions with a transaction open for longer than that.</summary>
-    public async Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken) =>
-        [.. (await _node.Server.GetOpenTransactionsAsync(olderThan, cancellationToken).ConfigureAwait(false)).Select(b => b with { Node = _node.Self.Name })];
-
-    /// <summary>Terminates sessions for the holder of the lock.</summary>
-    public async Task<int> TerminateSessionsAsync(OperationToken operation, IReadOnlyList<int> pids, CancellationToken cancellationToken)
-    {
-        await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        return await _node.Server.TerminateSessionsAsync(pids, cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <summary>CHECKPOINT for the holder of the lock.</summary>
-    public async Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken)
-    {
-        await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        await _node.Server.CheckpointAsync(cancellationToken).ConfigureAwait(false);
-    }
+    /// <inheritdoc/>
+    public override async Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken) => _node.Describe(await _node.ProbeAsync(cancellationToken).ConfigureAwait(false));
 
     /// <inheritdoc/>
     public async Task<PostgresShutdown> StopPrimaryAsync(OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken)
@@ -83,25 +50,24 @@ public sealed class NodeCommands : INodeAgent
         var status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
         if (status is not { Role: NodeRole.Primary, State: NodeState.Running })
         {
-            throw new PgClusterException(Reason.PlanStale, $"{_node.Self.Name} is {status.Role} and {status.State}") { Target = _node.Self.Name };
+            throw new PgClusterException(Reason.PlanStale, $"{Name} is {status.Role} and {status.State}") { Target = Name };
         }
 
         // A fast shutdown waits only for the standbys that are connected: without this look a target that has just left would be found out
         // after the primary is down, while clients wait.
         if (status.Standbys.FirstOrDefault(s => s.Name == target) is not { State: "streaming" })
         {
-            throw new PgClusterException(Reason.NoEligibleCandidate, $"{target} does not stream from {_node.Self.Name} any more") { Target = target };
+            throw new PgClusterException(Reason.NoEligibleCandidate, $"{target} does not stream from {Name} any more") { Target = target };
         }
 
         NodeLog.Stopping(_node.Logger, operation.Id, target, expiry.TotalSeconds);
-        _node.EndsOnCommand = status.PostmasterPid;
-        ArmDeadman(operation.Id, expiry);
+        ArmDeadman(operation.Id, status.PostmasterPid, expiry);
         var shutdown = await _node.Server.StopAsync(ShutdownMode.Fast, cancellationToken).ConfigureAwait(false);
 
         // The leadership stays with this node until the target takes it over: nobody else is to be elected meanwhile.
         if (shutdown.Clean && !await _node.Seat.YieldAsync(operation.Id, cancellationToken).ConfigureAwait(false))
         {
-            throw new PgClusterException(Reason.LockLost, $"{_node.Self.Name} does not lead any more") { Target = _node.Self.Name };
+            throw new PgClusterException(Reason.LockLost, $"{Name} does not lead any more") { Target = Name };
         }
 
         return shutdown;
@@ -113,12 +79,9 @@ public sealed class NodeCommands : INodeAgent
         using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
         if (await SettleAsync(operation.Id, cancellationToken).ConfigureAwait(false) != NodeAction.Start)
         {
-            throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} was decided for its target: {_node.Self.Name} follows it") { Target = _node.Self.Name };
+            throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} was decided for its target: {Name} follows it") { Target = Name };
         }
     }
-
-    /// <inheritdoc/>
-    public Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) => _node.Server.WaitForReplayAsync(lsn, cancellationToken);
 
     /// <inheritdoc/>
     public Task<NodeReport> VoteAsync(CancellationToken cancellationToken) => _takeover.VoteAsync(cancellationToken);
@@ -145,7 +108,7 @@ public sealed class NodeCommands : INodeAgent
     /// <inheritdoc/>
     public async Task FollowAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        upstream = NodeContext.Known(_node.Config, upstream);
+        upstream = _node.Known(upstream);
         int timeline;
         using (await _node.EnterAsync(cancellationToken).ConfigureAwait(false))
         {
@@ -156,7 +119,7 @@ public sealed class NodeCommands : INodeAgent
             // the dead man's timer stays armed.
             using var budget = new CancellationTokenSource(_node.Config.Failover.FollowTimeout, _node.Time);
             await _node.Server.FollowAsync(await WithSlotAsync(upstream, budget.Token).ConfigureAwait(false), budget.Token).ConfigureAwait(false);
-            _node.StoppedFor = null;
+            _node.Intend(i => i.Settle());
             await _node.Seat.ReleaseAsync($"it follows {upstream.Name}", cancellationToken).ConfigureAwait(false);
         }
 
@@ -165,24 +128,24 @@ public sealed class NodeCommands : INodeAgent
 
     /// <inheritdoc/>
     public async Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken) =>
-        await _node.Server.SurveyAsync([.. others.Select(o => NodeContext.Known(_node.Config, o))], cancellationToken).ConfigureAwait(false) with { AgentVersion = _node.Version };
+        await _node.Server.SurveyAsync([.. others.Select(o => _node.Known(o))], cancellationToken).ConfigureAwait(false) with { AgentVersion = _node.Version };
 
     /// <inheritdoc/>
     public async Task AdoptAsync(OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        upstream = NodeContext.Known(_node.Config, upstream);
+        upstream = _node.Known(upstream);
         using (await _node.EnterAsync(cancellationToken).ConfigureAwait(false))
         {
             await VerifyLockAsync(operation, cancellationToken).ConfigureAwait(false);
             var status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
             if (status.SystemIdentifier != systemIdentifier)
             {
-                throw new PgClusterException(Reason.ForeignServer, $"the server of {_node.Self.Name} is of database system {status.SystemIdentifier}, not {systemIdentifier}") { Target = _node.Self.Name };
+                throw new PgClusterException(Reason.ForeignServer, $"the server of {Name} is of database system {status.SystemIdentifier}, not {systemIdentifier}") { Target = Name };
             }
 
             if (status is not { Role: NodeRole.Standby, State: NodeState.Running })
             {
-                throw new PgClusterException(Reason.PlanStale, $"{_node.Self.Name} is {status.Role} and {status.State}: {status.Evidence}") { Target = _node.Self.Name };
+                throw new PgClusterException(Reason.PlanStale, $"{Name} is {status.Role} and {status.State}: {status.Evidence}") { Target = Name };
             }
 
             await _node.Server.FollowAsync(upstream, cancellationToken).ConfigureAwait(false);
@@ -209,7 +172,7 @@ public sealed class NodeCommands : INodeAgent
         await _node.Server.PlaceNewAsync(operation.Id, cancellationToken).ConfigureAwait(false);
 
         // It is down because nobody has started it yet, not because a person wants it so.
-        _node.StoppedByAgent = true;
+        _node.Intend(i => i.Stop());
         _node.Wake();
     }
 
@@ -223,12 +186,10 @@ public sealed class NodeCommands : INodeAgent
     /// <summary>Only a cluster that nobody has ever led can be made.</summary>
     private async Task RefuseIfKnownAsync(CancellationToken cancellationToken)
     {
-        foreach (var key in new[] { StoreKeys.Cluster, StoreKeys.Leader, StoreKeys.LastLeader })
+        var state = await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
+        if ((state[StoreKeys.Cluster] ?? state[StoreKeys.Leader] ?? state[StoreKeys.LastLeader]) is { } found)
         {
-            if (await _node.Store.GetAsync(key, cancellationToken).ConfigureAwait(false) is not null)
-            {
-                throw new PgClusterException(Reason.PlanStale, $"{_node.Config.Name} exists already: {key} is in etcd") { Target = _node.Self.Name };
-            }
+            throw new PgClusterException(Reason.PlanStale, $"{_node.Config.Name} exists already: {found.Key} is in etcd") { Target = Name };
         }
     }
 
@@ -246,7 +207,7 @@ public sealed class NodeCommands : INodeAgent
 
             if (_node.Status.State is NodeState.Stopped or NodeState.Crashed)
             {
-                throw new PgClusterException(Reason.PostgresUnavailable, $"{_node.Self.Name} went down again as a standby of {upstream.Name}: {_node.Status.Evidence}") { Target = _node.Self.Name };
+                throw new PgClusterException(Reason.PostgresUnavailable, $"{Name} went down again as a standby of {upstream.Name}: {_node.Status.Evidence}") { Target = Name };
             }
 
             await Task.Delay(TimeSpan.FromMilliseconds(10), _node.Time, cancellationToken).ConfigureAwait(false);
@@ -254,11 +215,11 @@ public sealed class NodeCommands : INodeAgent
     }
 
     /// <inheritdoc/>
-    public Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken) =>
-        _rejoin.InspectAsync(NodeContext.Known(_node.Config, upstream), cancellationToken);
+    public override Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken) =>
+        _rejoin.InspectAsync(_node.Known(upstream), cancellationToken);
 
     /// <inheritdoc/>
-    public async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
+    public override async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
         using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
         await VerifyLockAsync(operation, cancellationToken).ConfigureAwait(false);
@@ -269,7 +230,7 @@ public sealed class NodeCommands : INodeAgent
             _node.RefuseUnlessOurs(_node.Status);
         }
 
-        return await _rejoin.RunAsync(await WithSlotAsync(NodeContext.Known(_node.Config, upstream), cancellationToken).ConfigureAwait(false), order, cancellationToken).ConfigureAwait(false);
+        return await _rejoin.RunAsync(await WithSlotAsync(_node.Known(upstream), cancellationToken).ConfigureAwait(false), order, cancellationToken).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
@@ -281,27 +242,22 @@ public sealed class NodeCommands : INodeAgent
         var isPrimary = status.Role == NodeRole.Primary;
         if (status.State is not (NodeState.Running or NodeState.NotStreaming) || (isPrimary && !_node.Seat.IsHeld))
         {
-            throw new PgClusterException(Reason.PlanStale, $"{_node.Self.Name} is {status.Role} and {status.State}{(isPrimary ? ", and does not lead" : "")}: {status.Evidence}") { Target = _node.Self.Name };
+            throw new PgClusterException(Reason.PlanStale, $"{Name} is {status.Role} and {status.State}{(isPrimary ? ", and does not lead" : "")}: {status.Evidence}") { Target = Name };
         }
 
         // From here on without the caller's token: a server that was told to stop has to be started again.
         NodeLog.Restarting(_node.Logger, operation.Id, status.Role);
-        _node.EndsOnCommand = status.PostmasterPid;
-        _node.StoppedByAgent = true;
+        _node.Intend(i => i.Restart(status.PostmasterPid));
         await StopForRestartAsync(_node.Config.Failover.MigrateTimeout).ConfigureAwait(false);
         var failure = isPrimary ? await _leader.ComeBackAsync().ConfigureAwait(false) : await StartStandbyAsync().ConfigureAwait(false);
         if (failure is not null)
         {
-            throw new PgClusterException(Reason.PostgresUnavailable, $"{_node.Self.Name} did not come back: {failure}") { Target = _node.Self.Name };
+            throw new PgClusterException(Reason.PostgresUnavailable, $"{Name} did not come back: {failure}") { Target = Name };
         }
 
         _node.Status = await _node.Server.ProbeAsync(CancellationToken.None).ConfigureAwait(false);
         _node.Wake();
     }
-
-    /// <inheritdoc/>
-    public async Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) =>
-        await _node.Server.GetSessionsAsync(cancellationToken).ConfigureAwait(false);
 
     /// <inheritdoc/>
     public Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken)
@@ -310,9 +266,9 @@ public sealed class NodeCommands : INodeAgent
         return _roles.AdjustAsync(request, cancellationToken);
     }
 
-    internal void ArmDeadman(string operationId, TimeSpan expiry)
+    internal void ArmDeadman(string operationId, int? postmaster, TimeSpan expiry)
     {
-        _node.StoppedFor = operationId;
+        _node.Intend(i => i.StopFor(operationId, postmaster));
         _deadman = Task.Run(() => ReturnAfterAsync(operationId, expiry, _stopping), CancellationToken.None);
     }
 
@@ -320,12 +276,12 @@ public sealed class NodeCommands : INodeAgent
     private async Task ReturnAfterAsync(string operationId, TimeSpan expiry, CancellationToken cancellationToken)
     {
         await Task.Delay(expiry, _node.Time, cancellationToken).ConfigureAwait(false);
-        while (_node.StoppedFor == operationId)
+        while (_node.Intent.StoppedFor == operationId)
         {
             try
             {
                 using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
-                if (_node.StoppedFor == operationId)
+                if (_node.Intent.StoppedFor == operationId)
                 {
                     NodeLog.Expired(_node.Logger, operationId);
                     await SettleAsync(operationId, cancellationToken).ConfigureAwait(false);
@@ -334,8 +290,7 @@ public sealed class NodeCommands : INodeAgent
             catch (PgClusterException e) when (e.Reason == Reason.PlanStale)
             {
                 // A later operation has begun: what to do with a server that is down is decided as when the agent starts.
-                _node.StoppedFor = null;
-                _node.Starting = true;
+                _node.Intend(i => i.GiveUp(operationId));
                 _node.Wake();
             }
             catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
@@ -345,7 +300,7 @@ public sealed class NodeCommands : INodeAgent
             }
             catch (PgClusterException e)
             {
-                NodeLog.TurnFailed(_node.Logger, e.Reason, e.Message);
+                _node.LogFailure(e);
                 await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken).ConfigureAwait(false);
             }
 #pragma warning disable CA1031 // A full disk, say: as long as nobody settles the operation, this agent does nothing but report.
@@ -379,7 +334,7 @@ public sealed class NodeCommands : INodeAgent
         try
         {
             await _node.Server.StartAsync(budget.Token).ConfigureAwait(false);
-            _node.StoppedByAgent = false;
+            _node.Intend(i => i.Started());
             return null;
         }
         catch (PgClusterException e)
@@ -396,10 +351,10 @@ public sealed class NodeCommands : INodeAgent
     private async Task<NodeAction> SettleAsync(string operationId, CancellationToken cancellationToken)
     {
         var decision = await DecisionLog.DecideAsync(_node.Store, operationId, DecisionState.Abandoned, 0, [], cancellationToken).ConfigureAwait(false);
-        var action = decision.State == DecisionState.Promoted && decision.Target != _node.Self.Name ? NodeAction.Follow : NodeAction.Start;
+        var action = decision.State == DecisionState.Promoted && decision.Target != Name ? NodeAction.Follow : NodeAction.Start;
         NodeLog.Settled(_node.Logger, operationId, decision.State, action);
         var status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
-        if (status.PostmasterPid != 0 && status.PostmasterPid == _node.EndsOnCommand)
+        if (status.PostmasterPid != 0 && status.PostmasterPid == _node.Intent.EndsOnCommand)
         {
             // The operation did not wait for the end of its stop, and may have waited too long already. A start would wait for a server that never accepts connections again.
             await StopForRestartAsync(new LeaderTiming(_node.Config.Leader.Ttl).StopBudget).ConfigureAwait(false);
@@ -410,7 +365,7 @@ public sealed class NodeCommands : INodeAgent
             // It still leads, or does so again; and says that it does not yield any more, so that the operation's target cannot take over.
             if (!(_node.Seat.IsHeld && await _node.Seat.YieldAsync(null, cancellationToken).ConfigureAwait(false)) && !await _leader.LeadAsync(status, cancellationToken).ConfigureAwait(false))
             {
-                throw new PgClusterException(Reason.PlanStale, $"operation {operationId} was abandoned, but {_node.Self.Name} does not lead any more") { Target = _node.Self.Name };
+                throw new PgClusterException(Reason.PlanStale, $"operation {operationId} was abandoned, but {Name} does not lead any more") { Target = Name };
             }
 
             await _node.Server.StartAsync(_node.Seat.Token).ConfigureAwait(false);
@@ -421,7 +376,7 @@ public sealed class NodeCommands : INodeAgent
             await _node.Seat.ReleaseAsync($"it follows {decision.Target}", cancellationToken).ConfigureAwait(false);
         }
 
-        _node.StoppedFor = null;
+        _node.Intend(i => i.Settle());
         _node.Wake();
         return action;
     }
@@ -430,32 +385,20 @@ public sealed class NodeCommands : INodeAgent
     {
         var status = _node.Status ?? await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
         var slots = (await _node.ReportOfAsync(upstream.Name, cancellationToken).ConfigureAwait(false))?.Postgres.Slots ?? [];
-        return upstream with { Slot = SlotRule.ToStreamThrough(_node.Config, _node.Self.Name, status, slots) };
+        return upstream with { Slot = SlotRule.ToStreamThrough(_node.Config, Name, status, slots) };
     }
 
     /// <summary>
     /// The timeline a standby of <paramref name="upstream"/> has to reach; 0 when it was not promoted by this operation. A standby streams the old
     /// timeline to its end first and disconnects there, so one that streams at all has not arrived yet.
     /// </summary>
-    private async Task<int> TimelineOfAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken)
-    {
-        var entry = await _node.Store.GetAsync(StoreKeys.Operation, cancellationToken).ConfigureAwait(false);
-        return OperationDecision.FromJson(entry?.Value) is { State: DecisionState.Promoted } decision
+    private async Task<int> TimelineOfAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken) =>
+        await _node.Store.GetOperationAsync(cancellationToken).ConfigureAwait(false) is { State: DecisionState.Promoted } decision
             && decision.Id == operation.Id && decision.Target == upstream.Name ? decision.Timeline : 0;
-    }
 
-    private async Task VerifyAsync(OperationToken operation, CancellationToken cancellationToken)
+    private protected override async Task VerifyAsync(OperationToken operation, CancellationToken cancellationToken)
     {
         await VerifyLockAsync(operation, cancellationToken).ConfigureAwait(false);
         _node.RefuseUnlessOurs(_node.Status);
-    }
-
-    private async Task VerifyLockAsync(OperationToken operation, CancellationToken cancellationToken)
-    {
-        var held = await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken).ConfigureAwait(false);
-        if (held?.Key != operation.LockKey || held.CreateRevision != operation.LockRevision)
-        {
-            throw new PgClusterException(Reason.LockLost, $"operation {operation.Id} does not hold the cluster's lock");
-        }
     }
 }

@@ -3,6 +3,7 @@ using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.Pooling;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Synchronous;
 using PgCluster.Engine.Topology;
@@ -47,23 +48,23 @@ internal sealed class NodeLeader
     /// <summary>Takes the leadership for a server that is, or was, the primary. False when another node has it, or the store has changed meanwhile.</summary>
     public async Task<bool> LeadAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
-        var ballot = await ElectionBallot.ReadAsync(_node.Store, cancellationToken).ConfigureAwait(false);
+        var ballot = await ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
 
         // Read again: whoever has led since the look that brought this about has what this server may lack.
-        var now = new NodeSituation(_node.Self.Name, status) { Cluster = ballot.Cluster, Leader = ballot.Leader, LastLeader = ballot.LastLeader, Decision = ballot.Operation };
+        var now = new NodeSituation(_node.Self.Name, status) { Cluster = ballot.State.Cluster, Leader = ballot.State.Leader, LastLeader = ballot.LastLeader, Decision = ballot.State.Operation };
         if (now.IsForeign || now.AnotherOutranks)
         {
             return false;
         }
 
         // With the leadership, not after it: from a leader that dies before its first word nobody could take over.
-        var policy = status.State == NodeState.Running && status.Role == NodeRole.Primary ? _synchronous.Look(status, ballot.Synchronous).Record : null;
+        var policy = status.State == NodeState.Running && status.Role == NodeRole.Primary ? _synchronous.Look(status, ballot.State.Synchronous).Record : null;
 
         // pg_control of a server that crashed may still be on the timeline before its last promotion.
         var timeline = ballot.LastLeader is { } last && last.Node == _node.Self.Name ? Math.Max(last.Timeline, status.Timeline) : status.Timeline;
         return await _node.Seat.TakeAsync(
-            ballot.LeaderEntry, timeline, status.Lsn, ballot.Unchanged,
-            [.. Identify(ballot.Cluster, status), .. policy is null ? (IReadOnlyList<StoreOperation>)[] : [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())]],
+            ballot.State[StoreKeys.Leader], timeline, status.Lsn, ballot.Unchanged,
+            [.. Identify(ballot.State.Cluster, status), .. policy is null ? (IReadOnlyList<StoreOperation>)[] : [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())]],
             cancellationToken).ConfigureAwait(false);
     }
 
@@ -82,7 +83,7 @@ internal sealed class NodeLeader
 
         var began = _node.History.Now;
         BeginPauseUnlessBegun();
-        var policy = SynchronousPolicyRecord.FromJson((await _node.Store.GetAsync(StoreKeys.Synchronous, cancellationToken).ConfigureAwait(false))?.Value);
+        var policy = await _node.Store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false);
         if (HandsOver(policy))
         {
             await HandOverAsync(situation.Server, cancellationToken).ConfigureAwait(false);
@@ -112,7 +113,7 @@ internal sealed class NodeLeader
     /// </summary>
     public async Task<bool> HandOverAtOnceAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
-        var isClear = status is { Role: NodeRole.Primary, State: NodeState.Crashed } && _lastAsPrimary is not null && !_node.StoppedByAgent
+        var isClear = status is { Role: NodeRole.Primary, State: NodeState.Crashed } && _lastAsPrimary is not null && !_node.Intent.StoppedByAgent
             && _node.Seat is { IsHeld: true, Enforced: true } && HandsOver(_lastPolicy);
         if (isClear)
         {
@@ -154,7 +155,7 @@ internal sealed class NodeLeader
         try
         {
             await _node.Server.StartAsync(linked.Token).ConfigureAwait(false);
-            _node.StoppedByAgent = false;
+            _node.Intend(i => i.Started());
             _node.Wake();
             return null;
         }
@@ -199,7 +200,7 @@ internal sealed class NodeLeader
     public async Task StepDownAsync(string why, string? term = null)
     {
         NodeLog.SteppingDown(_node.Logger, why);
-        _node.StoppedByAgent = true;
+        _node.Intend(i => i.Stop());
         var (began, how) = (_node.History.Now, "stopped");
         using var budget = new CancellationTokenSource(new LeaderTiming(_node.Config.Leader.Ttl).StopBudget, _node.Time);
         try
@@ -222,7 +223,7 @@ internal sealed class NodeLeader
         }
         catch (PgClusterException e)
         {
-            NodeLog.TurnFailed(_node.Logger, e.Reason, e.Message);
+            _node.LogFailure(e);
         }
 
         _node.Wake();
@@ -236,7 +237,7 @@ internal sealed class NodeLeader
     {
         var entry = await _node.Store.GetAsync(StoreKeys.Operation, cancellationToken).ConfigureAwait(false);
         var commit = await _node.Store.CommitAsync(
-            [entry is null ? new StoreCondition.Absent(StoreKeys.Operation) : new StoreCondition.ModRevisionIs(StoreKeys.Operation, entry.ModRevision)],
+            [StoreCondition.Unchanged(StoreKeys.Operation, entry)],
             [
                 new StoreOperation.Put(_node.Keys.Primary, _node.Address),
                 new StoreOperation.Put(StoreKeys.Nodes + _node.Self.Name, _node.Describe(status).ToJson(), _node.Report.Lease),
@@ -254,8 +255,7 @@ internal sealed class NodeLeader
     public async Task SpeakAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
         _lastAsPrimary = status;
-        var entry = await _node.Store.GetAsync(StoreKeys.Synchronous, cancellationToken).ConfigureAwait(false);
-        var recorded = _lastPolicy = SynchronousPolicyRecord.FromJson(entry?.Value);
+        var recorded = _lastPolicy = await _node.Store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false);
         var step = _synchronous.Look(status, recorded);
         StoreOperation[] operations = [.. step.Record is { } policy ? [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())] : Array.Empty<StoreOperation>(), .. Identify(_node.Cluster, status)];
         if (!await _node.Seat.SayAsync(status.Timeline, status.Lsn, operations, cancellationToken).ConfigureAwait(false)

@@ -4,6 +4,7 @@ using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pooling;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Synchronous;
 using PgCluster.Engine.Topology;
@@ -39,9 +40,9 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
 
             var began = _node.Time.GetUtcNow();
             var clock = _node.Time.GetTimestamp();
-            var ballot = await ElectionBallot.ReadAsync(_node.Store, cancellationToken).ConfigureAwait(false);
-            if (ballot.IsSuspended || ballot.LastLeader is not { } lost || !lost.MayBeReplacedBy(_node.Self.Name)
-                || (ballot.Leader is { } silent && _node.Silence.UntilKilled(silent, lost, ballot.Beat) != TimeSpan.Zero))
+            var ballot = await ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
+            if (ballot.State.IsSuspended || ballot.LastLeader is not { } lost || !lost.MayBeReplacedBy(_node.Self.Name)
+                || (ballot.State.Leader is { } silent && _node.Silence.UntilKilled(silent, lost, ballot.State.Heartbeat) != TimeSpan.Zero))
             {
                 return;
             }
@@ -71,7 +72,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         }
         catch (PgClusterException e)
         {
-            NodeLog.TurnFailed(_node.Logger, e.Reason, e.Message);
+            _node.LogFailure(e);
         }
         catch (OperationCanceledException)
         {
@@ -84,8 +85,8 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
 
         async Task<Promotion?> TakeAndPromoteAsync(ElectionBallot ballot, OperationDecision decided)
         {
-            var leader = ballot.LeaderEntry;
-            if (ballot.Leader is { } silent && _node.Silence.UntilOver(silent, ballot.LastLeader, ballot.Beat) is { } left)
+            var leader = ballot.State[StoreKeys.Leader];
+            if (ballot.State.Leader is { } silent && _node.Silence.UntilOver(silent, ballot.LastLeader, ballot.State.Heartbeat) is { } left)
             {
                 await Task.Delay(left, _node.Time, cancellationToken).ConfigureAwait(false);
 
@@ -96,7 +97,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
             using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
             var before = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
             return before is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming }
-                && await TakeOverAsync(ballot, leader, decided with { Timeline = before.Timeline + 1 }, before, [ballot.StillSilent], cancellationToken).ConfigureAwait(false)
+                && await TakeOverAsync(ballot, leader, decided with { Timeline = before.Timeline + 1 }, before, [ballot.State.Unchanged(StoreKeys.LeaderHeartbeat)], cancellationToken).ConfigureAwait(false)
                 ? await PromoteAndPublishAsync(decided, before).ConfigureAwait(false)
                 : null;
         }
@@ -127,23 +128,22 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
     {
         using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
         var probe = _node.Server.ProbeAsync(cancellationToken);
-        var read = _node.Store.GetAsync(StoreKeys.Leader, cancellationToken);
-        var lastRead = _node.Store.GetAsync(StoreKeys.LastLeader, cancellationToken);
-        await Task.WhenAll(probe, read, lastRead).ConfigureAwait(false);
-        var leader = await read.ConfigureAwait(false);
-        if (leader is not null && !await HasBeenKilledAsync(LeaderRecord.FromJson(leader.Value), cancellationToken).ConfigureAwait(false))
+        var read = ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken);
+        await Task.WhenAll(probe, read).ConfigureAwait(false);
+        var state = await read.ConfigureAwait(false);
+        if (state[StoreKeys.Leader] is not null && !await HasBeenKilledAsync(state.Leader, cancellationToken).ConfigureAwait(false))
         {
-            throw new PgClusterException(Reason.PlanStale, $"there is a leader: {LeaderRecord.FromJson(leader.Value)?.Node}") { Target = _node.Self.Name };
+            throw new PgClusterException(Reason.PlanStale, $"there is a leader: {state.Leader?.Node}") { Target = _node.Self.Name };
         }
 
         var status = await probe.ConfigureAwait(false);
-        if (status is { Role: NodeRole.Standby, State: NodeState.Running } && LastLeader.FromJson((await lastRead.ConfigureAwait(false))?.Value) is { MayStillRun: true } last)
+        if (status is { Role: NodeRole.Standby, State: NodeState.Running } && state.LastLeader is { MayStillRun: true } last)
         {
             throw new PgClusterException(Reason.PlanStale, $"{last.Node} led without a guard, may still run, and this standby streams: it is not taken off for a vote") { Target = _node.Self.Name };
         }
 
         failsafe.BeginVote();
-        _votedAgainst = LeaderRecord.FromJson(leader?.Value)?.Term;
+        _votedAgainst = state.Leader?.Term;
         _node.RefuseUnlessOurs(status);
         if (status is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
         {
@@ -170,8 +170,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
             }
 
             // Read here, and not taken from what was told: the news of a leader that was voted against since may come late.
-            var entry = await _node.Store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false);
-            if (LeaderRecord.FromJson(entry?.Value) is { } leader && leader.Node != _node.Self.Name && leader.Term != _votedAgainst)
+            if (await _node.Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false) is { } leader && leader.Node != _node.Self.Name && leader.Term != _votedAgainst)
             {
                 _node.RefuseUnlessOurs(status);
                 await _node.Server.FollowAsync(_node.UpstreamOf(leader.Node), cancellationToken).ConfigureAwait(false);
@@ -179,7 +178,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         }
         catch (PgClusterException e)
         {
-            NodeLog.TurnFailed(_node.Logger, e.Reason, e.Message);
+            _node.LogFailure(e);
         }
         catch (OperationCanceledException)
         {
@@ -190,11 +189,9 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
     /// <summary>True when a leader has been silent for so long that its server is not running any more.</summary>
     private async Task<bool> HasBeenKilledAsync(LeaderRecord? leader, CancellationToken cancellationToken)
     {
-        var last = _node.Store.GetAsync(StoreKeys.LastLeader, cancellationToken);
-        var beat = _node.Store.GetAsync(StoreKeys.LeaderHeartbeat, cancellationToken);
-        await Task.WhenAll(last, beat).ConfigureAwait(false);
-        return leader is not null
-            && _node.Silence.UntilKilled(leader, LastLeader.FromJson((await last.ConfigureAwait(false))?.Value), await beat.ConfigureAwait(false)) == TimeSpan.Zero;
+        // Read anew: during a slow probe the leader may have sent heartbeats.
+        var now = await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
+        return leader is not null && _node.Silence.UntilKilled(leader, now.LastLeader, now.Heartbeat) == TimeSpan.Zero;
     }
 
     /// <summary>The key names this node, and its server is a standby still: an agent before this one took over and did not live to promote it.</summary>
@@ -231,8 +228,8 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
     /// </summary>
     public async Task<OperationDecision> DecideForSelfAsync(OperationToken operation, PostgresStatus before, CancellationToken cancellationToken)
     {
-        var ballot = await ElectionBallot.ReadAsync(_node.Store, cancellationToken).ConfigureAwait(false);
-        if (ballot.Operation is not { } running || running.Id != operation.Id)
+        var ballot = await ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
+        if (ballot.State.Operation is not { } running || running.Id != operation.Id)
         {
             throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} is no longer the cluster's current one") { Target = _node.Self.Name };
         }
@@ -248,7 +245,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         }
 
         // A leader that did not stop for this operation may be writing.
-        if (ballot.Leader is { } leader && leader.Node != _node.Self.Name && leader.YieldsTo != operation.Id)
+        if (ballot.State.Leader is { } leader && leader.Node != _node.Self.Name && leader.YieldsTo != operation.Id)
         {
             throw new PgClusterException(
                 Reason.PlanStale,
@@ -257,7 +254,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
 
         var decided = running with { State = DecisionState.Promoted, Timeline = before.Timeline + 1 };
         return await TakeOverAsync(
-            ballot, ballot.LeaderEntry, decided, before, [new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision)], cancellationToken).ConfigureAwait(false)
+            ballot, ballot.State[StoreKeys.Leader], decided, before, [new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision)], cancellationToken).ConfigureAwait(false)
             ? decided
             : throw new PgClusterException(Reason.LockLost, $"operation {operation.Id} may not be decided by this caller any more: the lock is not its own");
     }
@@ -268,11 +265,11 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
     {
         // A commit may be found under the old policy or the new one until the standbys of the new one have been seen to have everything.
         var own = await synchronous.PrepareAsync(before, ballot, cancellationToken).ConfigureAwait(false);
-        var policy = own.Of(_node.Self.Name, decided.Timeline).Before(ballot.Synchronous ?? SynchronousPolicyRecord.Parse(ballot.LastLeader?.Node ?? "", 0, ""));
+        var policy = own.Of(_node.Self.Name, decided.Timeline).Before(ballot.State.Synchronous ?? SynchronousPolicyRecord.Parse(ballot.LastLeader?.Node ?? "", 0, ""));
         return await _node.Seat.TakeAsync(
             leader, decided.Timeline, before.Lsn,
             [.. ballot.Unchanged, .. conditions],
-            [new StoreOperation.Put(StoreKeys.Operation, decided.ToJson()), new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson()), .. _leader.Identify(ballot.Cluster, before)],
+            [new StoreOperation.Put(StoreKeys.Operation, decided.ToJson()), new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson()), .. _leader.Identify(ballot.State.Cluster, before)],
             cancellationToken).ConfigureAwait(false);
     }
 

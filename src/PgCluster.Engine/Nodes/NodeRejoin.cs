@@ -1,6 +1,7 @@
 using System.Globalization;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Nodes;
@@ -80,7 +81,7 @@ internal sealed class NodeRejoin(NodeContext node)
         }
     }
 
-    /// <summary>Does what was ordered and no more; see <see cref="INodeAgent.RejoinAsync"/>.</summary>
+    /// <summary>Does what was ordered and no more; see <see cref="ICommonNodeAgent.RejoinAsync"/>.</summary>
     public async Task<RejoinOutcome> RunAsync(UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
         if (node.Seat.IsHeld)
@@ -101,7 +102,7 @@ internal sealed class NodeRejoin(NodeContext node)
         if (plan.Method != RejoinMethod.Follow && hasData)
         {
             // Whatever becomes of this: a later look may go on with it.
-            node.StoppedByAgent = true;
+            node.Intend(i => i.Stop());
             await node.Server.StopAsync(ShutdownMode.Fast, cancellationToken).ConfigureAwait(false);
         }
 
@@ -109,7 +110,7 @@ internal sealed class NodeRejoin(NodeContext node)
         _pause.End();
         node.LastFailure = null;
         node.StrandedSince = 0;
-        node.StoppedByAgent = false;
+        node.Intend(i => i.Started());
         node.Wake();
         return outcome;
     }
@@ -141,8 +142,7 @@ internal sealed class NodeRejoin(NodeContext node)
             try
             {
                 await Task.Delay(node.Config.Agent.ProbeInterval, node.Time, cancellationToken).ConfigureAwait(false);
-                var entry = await node.Store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false);
-                if (LeaderRecord.FromJson(entry?.Value) is { } leader && leader.Node != source)
+                if (await node.Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false) is { } leader && leader.Node != source)
                 {
                     return leader.Node;
                 }

@@ -17,7 +17,7 @@ namespace PgCluster.Engine.Nodes;
 /// The agent of one node, manager native: watches its server and who leads, publishes the node's state and, as the leader, its
 /// address, and does what <see cref="NodeRule"/> says.
 /// </summary>
-public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
+public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 {
     // How long connections to a dead leader hang while a pooler cannot be paused; whoever starts the server by hand finds its port free after it.
     private static readonly TimeSpan HoldAtMost = TimeSpan.FromSeconds(1);
@@ -31,9 +31,9 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
     private readonly NodeRejoin _rejoin;
     private readonly NodeSlots _slots;
     private readonly NodeAdvice _advice;
-    private readonly NodeSuspicion _suspicion;
+    private readonly SituationReader _situation;
     private readonly RedirectSettler _redirects;
-    private readonly RoleWatch _roleWatch;
+    private readonly RoleWatch _roleWatch = new();
     private readonly RoleLoop _roles;
     private readonly CancellationTokenSource _stopping = new();
 
@@ -42,10 +42,6 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
 
     // Looked, and done what followed from it, at least once.
     private volatile bool _hasActed;
-    private string? _said;
-
-    // Read again whenever the watch says that there is something to read, or may have missed it.
-    private volatile bool _membersDue = true;
     private Task _election = Task.CompletedTask;
     private Task _following = Task.CompletedTask;
 
@@ -69,7 +65,6 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
         ArgumentNullException.ThrowIfNull(membership);
         var config = membership.Config;
         _node = new NodeContext(self, membership, server, store, peers, consensus, guard, time, logger, version, machine);
-        _roleWatch = new RoleWatch(store, config.Agent.KeyRetryInterval, time, logger);
         _roles = new RoleLoop(_node, _roleWatch, hook);
         var synchronous = new SynchronousStandbyLoop(self, config, server, store, _node.IsHealthy, _node.IsSuspended, _roleWatch.IsVoter, time, logger);
         _leader = new NodeLeader(_node, synchronous);
@@ -78,44 +73,30 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
         _rejoin = new NodeRejoin(_node);
         _slots = new NodeSlots(_node);
         _advice = new NodeAdvice(_node);
-        _suspicion = new NodeSuspicion(_node.PostgresAnswersAsync, _takeover.BeginPause);
+        _situation = new SituationReader(_node, _leader, _failsafe, new NodeSuspicion(_node.PostgresAnswersAsync, _takeover.BeginPause));
         Commands = new NodeCommands(_node, _leader, _takeover, _failsafe, _rejoin, _roles, _stopping.Token);
 
         // Until then a pause of the redirect's client may still be held.
         _redirects = new RedirectSettler(server, store, config.Failover.PauseExpiry, time, logger, config.Nodes);
     }
 
-    /// <summary>What this agent does for others.</summary>
-    public NodeCommands Commands { get; }
+    /// <inheritdoc/>
+    public override NodeCommands Commands { get; }
 
     /// <summary>What the next one goes on from; final when this one has ended its work.</summary>
     public NodeMemory Memory => _node.Memory;
 
-    /// <summary>The server as last probed; null before the first probe.</summary>
-    public PostgresStatus? LastStatus => _node.Status;
+    /// <inheritdoc/>
+    public override LastLeader? LastLeader => _situation.LastLeader;
 
-    /// <summary>True while this node is out of service, as last read: nobody is to read from it.</summary>
-    public bool IsSuspended => _node.IsSuspended(_node.Self.Name);
+    private protected override AgentContext Node => _node;
 
-    /// <summary>True while the store answers: the node's lease is alive.</summary>
-    public bool StoreReachable => _node.Report.IsAlive;
-
-    /// <summary>Who led last and how far it had written, as last read; null before that.</summary>
-    public LastLeader? LastLeader { get; private set; }
-
-    /// <summary>A look at the server as a report of this node.</summary>
-    public NodeReport Describe(PostgresStatus status) => _node.Describe(status);
-
-    /// <summary>Looks at the server and does nothing: whoever asks before <see cref="RunAsync"/> has looked hears how it is.</summary>
-    public async Task LookAsync(CancellationToken cancellationToken)
+    private protected override TimeSpan UntilNextRound
     {
-        try
+        get
         {
-            _node.Status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
-        }
-        catch (PgClusterException e)
-        {
-            NodeLog.TurnFailed(_node.Logger, e.Reason, e.Message);
+            var regular = _node is { Intent.Starting: true, FoundRunning: false } ? TimeSpan.FromMilliseconds(200) : _node.Config.Agent.ProbeInterval;
+            return _situation.NextSilence is { } next && next > TimeSpan.Zero && next < regular ? next : regular;
         }
     }
 
@@ -131,31 +112,21 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
     }
 
     /// <summary>Works until <paramref name="cancellationToken"/> ends it; the server stays as it is then.</summary>
-    public async Task RunAsync(CancellationToken cancellationToken)
+    public override async Task RunAsync(CancellationToken cancellationToken)
     {
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
         var token = linked.Token;
         var watching = Task.WhenAll(
-            WatchLeaderAsync(token), WatchAsync(_node.Keys.Primary, false, token), WatchAsync(StoreKeys.Cluster, false, token), WatchAsync(StoreKeys.Members, true, token),
-            WatchBeatAsync(token), WatchProcessAsync(token), _node.Contacts.RunAsync(token), _roleWatch.RunAsync(token), _roles.RunAsync(token));
-        try
-        {
-            while (!token.IsCancellationRequested)
-            {
-                var starting = _node.Starting;
-                if (await TurnAsync(starting, token).ConfigureAwait(false))
-                {
-                    _node.Starting &= !starting;
-                    await _node.History.WriteAsync(token).ConfigureAwait(false);
-                }
+            TrackAsync(StoreKeys.Leader, false, seen => OnLeader(seen, token), token),
+            TrackAsync(_node.Keys.Primary, false, _ => _node.Wake(), token),
+            TrackAsync(StoreKeys.Cluster, false, _ => _node.Wake(), token),
+            TrackAsync(StoreKeys.Members, true, _ => _situation.MembersChanged(), token),
+            TrackAsync(StoreKeys.Roles, false, _roleWatch.Apply, token),
 
-                await _node.WaitAsync(UntilNextLook(), token).ConfigureAwait(false);
-            }
-        }
-        catch (OperationCanceledException) when (token.IsCancellationRequested)
-        {
-        }
-
+            // As they come: a round hears them late.
+            TrackAsync(StoreKeys.LeaderHeartbeat, false, seen => _node.Silence.Heard(seen.After?.ModRevision ?? 0), token),
+            WatchProcessAsync(token), _node.Contacts.RunAsync(token), _roles.RunAsync(token));
+        await RunRoundsAsync(token).ConfigureAwait(false);
         await Task.WhenAll(watching, Commands.UntilSettledAsync(), _election, _following, _leader.SteppingDown, _node.Guard.Ensuring).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
@@ -163,9 +134,9 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
     /// Returns when this agent has looked and acted at least once, and nothing that it has begun is unfinished: whoever takes its work over then loses nothing by it, the leadership included, which an agent
     /// takes up from the one before it.
     /// </summary>
-    public async Task UntilAtRestAsync(CancellationToken cancellationToken)
+    public override async Task UntilAtRestAsync(CancellationToken cancellationToken)
     {
-        while (!_hasActed || !_node.Seat.CanBeRelieved || _node.StoppedFor is not null || !_election.IsCompleted || !_leader.SteppingDown.IsCompleted)
+        while (!_hasActed || !_node.Seat.CanBeRelieved || _node.Intent.StoppedFor is not null || !_election.IsCompleted || !_leader.SteppingDown.IsCompleted)
         {
             await Task.Delay(BetweenLooks, _node.Time, cancellationToken).ConfigureAwait(false);
         }
@@ -189,28 +160,34 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
         _node.Dispose();
     }
 
-    private TimeSpan UntilNextLook()
+    private protected override async Task ReconcileAsync(CancellationToken cancellationToken)
     {
-        var regular = _node is { Starting: true, FoundRunning: false } ? TimeSpan.FromMilliseconds(200) : _node.Config.Agent.ProbeInterval;
-        return _node.NextSilence is { } next && next > TimeSpan.Zero && next < regular ? next : regular;
+        var began = _node.Intent;
+        if (await TryRoundAsync(began.Starting, cancellationToken).ConfigureAwait(false))
+        {
+            _node.Intend(i => i.CompleteRound(began));
+            await _node.History.WriteAsync(cancellationToken).ConfigureAwait(false);
+        }
     }
 
-    /// <summary>One look and what follows from it. Returns true when the look was complete: the store answered, and the cluster is under management.</summary>
-    private async Task<bool> TurnAsync(bool starting, CancellationToken cancellationToken)
+    /// <summary>True when the round was complete: the store answered, and the cluster is under management.</summary>
+    private async Task<bool> TryRoundAsync(bool starting, CancellationToken cancellationToken)
     {
         var asked = false;
         try
         {
             using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
-            var status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
-            _node.Status = status;
+            var status = await _node.ProbeAsync(cancellationToken).ConfigureAwait(false);
             _node.LastFailure = status.State == NodeState.Running ? null : _node.LastFailure;
             _node.FoundRunning ??= status.PostmasterPid != 0;
 
             // What was down before this agent came was stopped under nobody's eyes: it may come back later too, when there is a primary to follow.
-            _node.StoppedByAgent |= starting && _node.FoundRunning == false && status.State is NodeState.Stopped or NodeState.Crashed;
+            if (starting && _node.FoundRunning == false && status.State is NodeState.Stopped or NodeState.Crashed)
+            {
+                _node.Intend(i => i.Stop());
+            }
 
-            if (_node.StoppedFor is not null)
+            if (_node.Intent.StoppedFor is not null)
             {
                 await _node.Report.PutAsync(_node.Describe(status), cancellationToken).ConfigureAwait(false);
                 return true;
@@ -224,7 +201,7 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
 
             _node.StrandedSince = status.State != NodeState.NotStreaming ? 0 : _node.StrandedSince == 0 ? _node.Time.GetTimestamp() : _node.StrandedSince;
             var refresh = _node.Report.PutAsync(_node.Describe(status), cancellationToken);
-            var look = SituationAsync(status, cancellationToken);
+            var look = _situation.ReadAsync(status, cancellationToken);
             await Task.WhenAll(refresh, look).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             asked = refresh.IsCompletedSuccessfully;
             await refresh.ConfigureAwait(false);
@@ -256,13 +233,6 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
 
             return false;
         }
-#pragma warning disable CA1031 // A defect in one look must not leave the node without an agent: the next look may do better.
-        catch (Exception e) when (!cancellationToken.IsCancellationRequested)
-#pragma warning restore CA1031
-        {
-            NodeLog.Defect(_node.Logger, e);
-            return false;
-        }
     }
 
     /// <summary>A standby may serve reads while the store is away; a primary may not be started before the store says that it still is the one.</summary>
@@ -287,7 +257,7 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
     /// <summary>What the node's own server failed by is part of its state, until it runs.</summary>
     private void Failed(PgClusterException e)
     {
-        NodeLog.TurnFailed(_node.Logger, e.Reason, e.Message);
+        _node.LogFailure(e);
         if (e.Reason == Reason.PostgresUnavailable && e.Target == _node.Self.Name)
         {
             _node.LastFailure = NodeContext.InOneLine(e.Message);
@@ -301,7 +271,7 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
             case NodeAction.Start:
                 NodeLog.StartingServer(_node.Logger, situation.Server.Role);
                 await _node.Server.StartAsync(cancellationToken).ConfigureAwait(false);
-                _node.StoppedByAgent = false;
+                _node.Intend(i => i.Started());
                 _node.Wake();
                 break;
             case NodeAction.Lead:
@@ -380,7 +350,7 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
                 Say(NodeLog.AwaitsLastLeader, situation.LastLeader!.Node);
                 break;
             case NodeAction.Settle:
-                Commands.ArmDeadman(situation.Decision!.Id, _node.Config.Failover.PauseExpiry);
+                Commands.ArmDeadman(situation.Decision!.Id, null, _node.Config.Failover.PauseExpiry);
                 break;
         }
 
@@ -419,165 +389,24 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
         }
     }
 
-    private async Task<NodeSituation> SituationAsync(PostgresStatus status, CancellationToken cancellationToken)
-    {
-        var leaderEntry = _node.Store.GetAsync(StoreKeys.Leader, cancellationToken);
-        var publishedEntry = _node.Store.GetAsync(_node.Keys.Primary, cancellationToken);
-        var decisionEntry = _node.Store.GetAsync(StoreKeys.Operation, cancellationToken);
-        var lastEntry = _node.Store.GetAsync(StoreKeys.LastLeader, cancellationToken);
-        var beatEntry = _node.Store.GetAsync(StoreKeys.LeaderHeartbeat, cancellationToken);
-        var suspension = Suspension.HoldsAsync(_node.Store, _node.Time, cancellationToken);
-        var held = _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken);
-        var suspendedNodes = NodeSuspensions.KeepAsync(_node.Store, _node.Time, cancellationToken);
-        await Task.WhenAll(leaderEntry, publishedEntry, decisionEntry, lastEntry, beatEntry, suspension, held, suspendedNodes).ConfigureAwait(false);
-        _node.SuspendedNodes = await suspendedNodes.ConfigureAwait(false);
-        await RefuseOthersAsync(cancellationToken).ConfigureAwait(false);
-        _node.WaitsFor = _node.Cluster is null && await lastEntry.ConfigureAwait(false) is null ? await WhyWaitAsync(cancellationToken).ConfigureAwait(false) : null;
-        var suspended = await suspension.ConfigureAwait(false);
-        _node.Seat.Enforced = CrashRule.AnotherMayTakeOver(_node.Config, _node.Self) && !suspended;
-
-        var last = LastLeader.FromJson((await lastEntry.ConfigureAwait(false))?.Value);
-        LastLeader = last;
-        var leader = LeaderRecord.FromJson((await leaderEntry.ConfigureAwait(false))?.Value);
-        _node.NextSilence = null;
-        if (leader is not null && leader.Node != _node.Self.Name)
-        {
-            var beat = await beatEntry.ConfigureAwait(false);
-            var (suspected, killed) = (_node.Silence.UntilSuspected(leader, last, beat), _node.Silence.UntilKilled(leader, last, beat));
-            _suspicion.Look(leader, suspected, killed, _node.Config.Failover.Mode == FailoverMode.Automatic && !suspended && !_failsafe.IsPromised);
-            _node.NextSilence = suspected > TimeSpan.Zero ? suspected : killed;
-            leader = killed == TimeSpan.Zero ? null : leader;
-        }
-
-        var report = leader is not null && leader.Node != _node.Self.Name ? await _node.ReportOfAsync(leader.Node, cancellationToken).ConfigureAwait(false) : null;
-        _node.LastSaidByLeader = report ?? _node.LastSaidByLeader;
-        _failsafe.Saw(leader);
-        var published = await publishedEntry.ConfigureAwait(false);
-        return new NodeSituation(_node.Self.Name, status)
-        {
-            Cluster = _node.Cluster,
-            MayBegin = _node.WaitsFor is null,
-            Leader = leader,
-            HoldsSeat = _node.Seat.IsHeld,
-            LeaderIsPrimary = report?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running },
-            LeaderStreams = report?.Postgres.State is NodeState.Running or NodeState.NotStreaming,
-            LeaderSlots = report?.Postgres.Slots ?? [],
-            LastLeader = last,
-            PublishedNode = published is not null && PrimaryAddress.TryParse(published.Value, out var address)
-                ? _node.Config.Nodes.FirstOrDefault(n => n.Host == address.Host && n.Port == address.Port)?.Name
-                : null,
-            Decision = OperationDecision.FromJson((await decisionEntry.ConfigureAwait(false))?.Value),
-            Locked = await held.ConfigureAwait(false) is not null,
-            Starting = _node.Starting,
-            StoppedByAgent = _node.StoppedByAgent,
-            Stranded = _node.StrandedSince != 0 && _node.Time.GetElapsedTime(_node.StrandedSince) > _node.Config.Failover.FollowTimeout / 3,
-            OthersHadTheirChance = _node.LeaderlessSince != 0 && _node.Time.GetElapsedTime(_node.LeaderlessSince) > CrashRule.ChanceForOthers(_node.Config),
-            AnotherIsBetter = _leader.AnotherIsBetter(),
-            Promised = _failsafe.IsPromised,
-            Mode = _node.Config.Failover.Mode,
-            Suspended = suspended,
-        };
-    }
-
-    /// <summary>Reads which cluster this is, which never changes, and whether its nodes still are those this agent began with.</summary>
-    private async Task RefuseOthersAsync(CancellationToken cancellationToken)
-    {
-        _node.Cluster ??= ClusterIdentity.FromJson((await _node.Store.GetAsync(StoreKeys.Cluster, cancellationToken).ConfigureAwait(false))?.Value);
-        if (!_membersDue)
-        {
-            return;
-        }
-
-        _membersDue = false;
-        try
-        {
-            if (!_node.IsCurrent(await Members.ReadAsync(_node.Store, cancellationToken).ConfigureAwait(false)))
-            {
-                throw new PgClusterException(Reason.PlanStale, "the cluster's nodes have changed: this agent begins anew with those it has now");
-            }
-        }
-        catch
-        {
-            _membersDue = true;
-            throw;
-        }
-    }
-
-    private async Task<string?> WhyWaitAsync(CancellationToken cancellationToken)
-    {
-        var reports = (await _node.Store.ListAsync(StoreKeys.Nodes, cancellationToken).ConfigureAwait(false)).Entries.Select(e => NodeReport.FromJson(e.Value)).OfType<NodeReport>();
-        return FirstStartRule.WhyWait(_node.Config, [.. reports]);
-    }
-
     /// <summary>Logs something once, until it is something else.</summary>
     private void Say(Action<ILogger, string> log, string what)
     {
-        if (_said != what)
+        if (IsNews(what))
         {
-            _said = what;
             log(_node.Logger, what);
         }
     }
 
-    /// <summary>Looks again whenever a key has changed.</summary>
-    private Task WatchAsync(string key, bool isPrefix, CancellationToken cancellationToken) => WatchAsync(
-        key, isPrefix,
-        _ =>
-        {
-            _membersDue |= isPrefix;
-            _node.Wake();
-        },
-        cancellationToken);
-
-    /// <summary>Looks again whenever the leader has changed, and follows it before that where commits may be waiting for this standby.</summary>
-    private Task WatchLeaderAsync(CancellationToken cancellationToken) => WatchAsync(
-        StoreKeys.Leader, false,
-        seen =>
-        {
-            if (seen is StoreEvent.Put)
-            {
-                _following = Task.WhenAll(_following, _takeover.FollowAtOnceAsync(cancellationToken));
-            }
-
-            _node.Wake();
-        },
-        cancellationToken);
-
-    /// <summary>Hears the leader's beats as they come: a look hears them late.</summary>
-    private Task WatchBeatAsync(CancellationToken cancellationToken) => WatchAsync(
-        StoreKeys.LeaderHeartbeat, false,
-        seen =>
-        {
-            if (seen is StoreEvent.Put beat)
-            {
-                _node.Silence.Heard(beat.Revision);
-            }
-        },
-        cancellationToken);
-
-    /// <summary>Tells of everything a watch sees, and with null that it has begun: what was before it may have been missed.</summary>
-    private async Task WatchAsync(string key, bool isPrefix, Action<StoreEvent?> seen, CancellationToken cancellationToken)
+    /// <summary>Replicates from a new leader before the next round: commits may be waiting for this standby.</summary>
+    private void OnLeader(StoreEvent seen, CancellationToken cancellationToken)
     {
-        while (!cancellationToken.IsCancellationRequested)
+        if (seen is StoreEvent.Put)
         {
-            try
-            {
-                var watch = await _node.Store.WatchAsync(key, isPrefix, fromRevision: 0, cancellationToken).ConfigureAwait(false);
-                await using (watch.ConfigureAwait(false))
-                {
-                    seen(null);
-                    await foreach (var change in watch.ReadAllAsync(cancellationToken).ConfigureAwait(false))
-                    {
-                        seen(change);
-                    }
-                }
-            }
-            catch (PgClusterException e)
-            {
-                NodeLog.TurnFailed(_node.Logger, e.Reason, e.Message);
-                await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken).ConfigureAwait(false);
-            }
+            _following = Task.WhenAll(_following, _takeover.FollowAtOnceAsync(cancellationToken));
         }
+
+        _node.Wake();
     }
 
     private async Task WatchProcessAsync(CancellationToken cancellationToken)
@@ -592,9 +421,7 @@ public sealed class NodeSupervisor : INodeWatch, IAsyncDisposable
                 await exit.ConfigureAwait(false);
 
                 // Before anything is looked at: each moment until clients wait, one more of them fails.
-                var pause = _node.Seat is { IsHeld: true, Term: { } term } && _node.StoppedFor is null && !_node.StoppedByAgent && _node.EndsOnCommand != postmaster
-                    ? _leader.BeginPause(term)
-                    : null;
+                var pause = _node.Seat is { IsHeld: true, Term: { } term } && !_node.Intent.ExpectsEndOf(postmaster) ? _leader.BeginPause(term) : null;
                 _node.Wake();
                 if (pause is not null)
                 {

@@ -36,7 +36,7 @@ public static class OperationHistory
         }
 
         var commit = await store.CommitAsync(
-            [last is null ? new StoreCondition.Absent(key) : new StoreCondition.ModRevisionIs(key, last.ModRevision)],
+            [StoreCondition.Unchanged(key, last)],
             [new StoreOperation.Put(key, about), new StoreOperation.Put(StoreKeys.History + report.Id, ToJson(report with { Certificate = store.Author }))],
             cancellationToken).ConfigureAwait(false);
         await TrimAsync(store, cancellationToken).ConfigureAwait(false);

@@ -7,8 +7,8 @@ using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Pacemaker;
 
-/// <summary>What an agent does for others where Pacemaker is the manager. What would be done behind its back is refused.</summary>
-public sealed class PacemakerCommands : INodeAgent, IPacemakerAgent
+/// <summary>What an agent does for others where Pacemaker is the manager.</summary>
+public sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
 {
     private static readonly TimeSpan BetweenProbes = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(500);
@@ -18,18 +18,16 @@ public sealed class PacemakerCommands : INodeAgent, IPacemakerAgent
     private readonly PendingCleanups _debts;
     private readonly OldPrimary _oldPrimary;
     private readonly PacemakerRejoin _rejoin;
-    private readonly SemaphoreSlim _gate;
 
-    internal PacemakerCommands(PacemakerContext node, PacemakerPublisher publisher, PendingCleanups debts, OldPrimary oldPrimary, SemaphoreSlim gate)
+    internal PacemakerCommands(PacemakerContext node, PacemakerPublisher publisher, PendingCleanups debts, OldPrimary oldPrimary)
+        : base(node)
     {
-        (_node, _publisher, _debts, _oldPrimary, _gate) = (node, publisher, debts, oldPrimary, gate);
+        (_node, _publisher, _debts, _oldPrimary) = (node, publisher, debts, oldPrimary);
         _rejoin = new PacemakerRejoin(node, debts, oldPrimary);
     }
 
-    private string Name => _node.Self.Name;
-
     /// <inheritdoc/>
-    public async Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken)
+    public override async Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken)
     {
         // A Pacemaker that is slow must not make its agent look dead: then what was seen last counts, and soon that it is slow.
         var (asked, observed) = (_node.Config.Failover.HealthCheckTimeout, _node.Config.Health.ProbeTimeout);
@@ -39,34 +37,6 @@ public sealed class PacemakerCommands : INodeAgent, IPacemakerAgent
         await (await Task.WhenAny(look, late).ConfigureAwait(false)).ConfigureAwait(false);
         return _node.Describe(status);
     }
-
-    /// <inheritdoc/>
-    public Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken) => _node.Server.GetUnloggedTablesAsync(cancellationToken);
-
-    /// <inheritdoc/>
-    public async Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken) =>
-        [.. (await _node.Server.GetOpenTransactionsAsync(olderThan, cancellationToken).ConfigureAwait(false)).Select(b => b with { Node = Name })];
-
-    /// <inheritdoc/>
-    public async Task<int> TerminateSessionsAsync(OperationToken operation, IReadOnlyList<int> pids, CancellationToken cancellationToken)
-    {
-        await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        return await _node.Server.TerminateSessionsAsync(pids, cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <inheritdoc/>
-    public async Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken)
-    {
-        await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        await _node.Server.CheckpointAsync(cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <inheritdoc/>
-    public Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) => _node.Server.WaitForReplayAsync(lsn, cancellationToken);
-
-    /// <inheritdoc/>
-    public async Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) =>
-        await _node.Server.GetSessionsAsync(cancellationToken).ConfigureAwait(false);
 
     /// <inheritdoc/>
     public async Task<IReadOnlyList<string>> SimulateMoveAsync(string target, CancellationToken cancellationToken)
@@ -136,15 +106,8 @@ public sealed class PacemakerCommands : INodeAgent, IPacemakerAgent
     public async Task<string> SettleAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
-        try
-        {
-            return await _oldPrimary.SettleAsync(await _node.RolesAsync(cancellationToken).ConfigureAwait(false), NodeContext.Known(_node.Config, upstream), cancellationToken).ConfigureAwait(false);
-        }
-        finally
-        {
-            _gate.Release();
-        }
+        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
+        return await _oldPrimary.SettleAsync(await _node.RolesAsync(cancellationToken).ConfigureAwait(false), _node.Known(upstream), cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>The synchronous standby that Pacemaker may promote now; null when there is none.</summary>
@@ -163,62 +126,16 @@ public sealed class PacemakerCommands : INodeAgent, IPacemakerAgent
     }
 
     /// <inheritdoc/>
-    public async Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken) =>
-        new(await _node.Server.InspectAsync(NodeContext.Known(_node.Config, upstream), cancellationToken).ConfigureAwait(false), null);
+    public override async Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken) =>
+        new(await _node.Server.InspectAsync(_node.Known(upstream), cancellationToken).ConfigureAwait(false), null);
 
     /// <inheritdoc/>
-    public async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
+    public override async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
-        try
-        {
-            return await _rejoin.RunAsync(operation, NodeContext.Known(_node.Config, upstream), order, cancellationToken).ConfigureAwait(false);
-        }
-        finally
-        {
-            _gate.Release();
-        }
+        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
+        return await _rejoin.RunAsync(operation, _node.Known(upstream), order, cancellationToken).ConfigureAwait(false);
     }
-
-    /// <inheritdoc/>
-    public Task<NodeReport> VoteAsync(CancellationToken cancellationToken) => throw Pacemakers("asked for its vote");
-
-    /// <inheritdoc/>
-    public Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken) => throw Pacemakers("asked to vouch");
-
-    /// <inheritdoc/>
-    public Task<PostgresShutdown> StopPrimaryAsync(OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken) => throw Pacemakers("stopped");
-
-    /// <inheritdoc/>
-    public Task RestartPrimaryAsync(OperationToken operation, CancellationToken cancellationToken) => throw Pacemakers("started");
-
-    /// <inheritdoc/>
-    public Task<Promotion> PromoteAsync(OperationToken operation, CancellationToken cancellationToken) => throw Pacemakers("promoted");
-
-    /// <inheritdoc/>
-    public Task FollowAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken) => throw Pacemakers("made a standby of another");
-
-    /// <inheritdoc/>
-    public Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken) => throw Pacemakers("taken under management");
-
-    /// <inheritdoc/>
-    public Task AdoptAsync(OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken) => throw Pacemakers("adopted");
-
-    /// <inheritdoc/>
-    public Task<string> MakeServerAsync(OperationToken operation, string locale, string encoding, CancellationToken cancellationToken) => throw Pacemakers("made");
-
-    /// <inheritdoc/>
-    public Task BeginServerAsync(OperationToken operation, CancellationToken cancellationToken) => throw Pacemakers("begun");
-
-    /// <inheritdoc/>
-    public Task<bool> DiscardServerAsync(OperationToken operation, CancellationToken cancellationToken) => throw Pacemakers("discarded");
-
-    /// <inheritdoc/>
-    public Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken) => throw Pacemakers("restarted");
-
-    /// <inheritdoc/>
-    public Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken) => throw Pacemakers("given a role");
 
     /// <summary>The roles at this moment, where <paramref name="target"/> is the standby that may be promoted.</summary>
     private async Task<PacemakerRoles> MovableAsync(string target, CancellationToken cancellationToken)
@@ -265,18 +182,6 @@ public sealed class PacemakerCommands : INodeAgent, IPacemakerAgent
         if (look.Roles?.Servers.FirstOrDefault(s => s.Node.Name == node) is { } server && server.Failures.TryGetValue("promote", out var failures))
         {
             throw new PgClusterException(Reason.PostgresUnavailable, string.Create(CultureInfo.InvariantCulture, $"Pacemaker could not promote {node} ({failures} failures): {server.Evidence}")) { Target = node };
-        }
-    }
-
-    private PgClusterException Pacemakers(string what) => new(
-        Reason.NotSupportedHere, $"Pacemaker holds this cluster together, so the server of {Name} is not {what} by its agent: use Pacemaker's own tools for that") { Target = Name };
-
-    private async Task VerifyAsync(OperationToken operation, CancellationToken cancellationToken)
-    {
-        var held = await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken).ConfigureAwait(false);
-        if (held?.Key != operation.LockKey || held.CreateRevision != operation.LockRevision)
-        {
-            throw new PgClusterException(Reason.LockLost, $"operation {operation.Id} does not hold the cluster's lock");
         }
     }
 }

@@ -39,7 +39,7 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
         }
 
         var commit = await node.Store.CommitAsync(
-            [before is null ? new StoreCondition.Absent(node.Keys.Primary) : new StoreCondition.ModRevisionIs(node.Keys.Primary, before.ModRevision)],
+            [StoreCondition.Unchanged(node.Keys.Primary, before)],
             [new StoreOperation.Put(node.Keys.Primary, address)],
             cancellationToken).ConfigureAwait(false);
         if (commit.Succeeded)

@@ -11,7 +11,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups deb
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>See <see cref="INodeAgent.RejoinAsync"/>.</summary>
+    /// <summary>See <see cref="ICommonNodeAgent.RejoinAsync"/>.</summary>
     public async Task<RejoinOutcome> RunAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
         var roles = await node.RolesAsync(cancellationToken).ConfigureAwait(false);

@@ -12,16 +12,14 @@ namespace PgCluster.Engine.Pacemaker;
 /// The agent of one node, manager pacemaker: Pacemaker decides who is the primary, and starts, stops and promotes servers. This publishes what it decides, keeps Pacemaker as the store asks for it, and has an old
 /// primary started again where that is safe.
 /// </summary>
-public sealed class PacemakerSupervisor : INodeWatch, IAsyncDisposable
+public sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
 {
     private readonly PacemakerContext _node;
     private readonly PacemakerPublisher _publisher;
     private readonly PendingCleanups _debts;
     private readonly OldPrimary _oldPrimary;
     private readonly RedirectSettler _redirects;
-    private readonly SemaphoreSlim _gate = new(1, 1);
     private bool _cleanedUp;
-    private string? _said;
 
     /// <summary>Makes the agent of node <paramref name="self"/>; it takes over neither the server's nor the store's disposal.</summary>
     /// <param name="self">The node.</param>
@@ -45,53 +43,24 @@ public sealed class PacemakerSupervisor : INodeWatch, IAsyncDisposable
 
         // Until then a pause of the redirect's client may still be held.
         _redirects = new RedirectSettler(server, store, config.Failover.PauseExpiry, time, logger, config.Nodes);
-        Commands = new PacemakerCommands(_node, _publisher, _debts, _oldPrimary, _gate);
+        Commands = new PacemakerCommands(_node, _publisher, _debts, _oldPrimary);
     }
 
-    /// <summary>What this agent does for others.</summary>
-    public PacemakerCommands Commands { get; }
+    /// <inheritdoc/>
+    public override PacemakerCommands Commands { get; }
+
+    private protected override AgentContext Node => _node;
+
+    private protected override TimeSpan UntilNextRound => _node.Config.Pacemaker.PollInterval;
 
     /// <inheritdoc/>
-    public PostgresStatus? LastStatus => _node.Status;
-
-    /// <inheritdoc/>
-    public bool IsSuspended => _node.SuspendedNodes.ContainsKey(_node.Self.Name);
-
-    /// <inheritdoc/>
-    public bool StoreReachable => _node.Report.IsAlive;
-
-    /// <inheritdoc/>
-    public NodeReport Describe(PostgresStatus status) => _node.Describe(status);
-
-    /// <summary>Looks at the server and does nothing: whoever asks before <see cref="RunAsync"/> has looked hears how it is.</summary>
-    public async Task LookAsync(CancellationToken cancellationToken)
+    public override async Task RunAsync(CancellationToken cancellationToken)
     {
-        try
-        {
-            await _node.ProbeAsync(cancellationToken).ConfigureAwait(false);
-        }
-        catch (PgClusterException e)
-        {
-            PacemakerLog.TurnFailed(_node.Logger, e.Reason, e.Message);
-        }
-    }
-
-    /// <summary>Works until <paramref name="cancellationToken"/> ends it; server and Pacemaker stay as they are then.</summary>
-    public async Task RunAsync(CancellationToken cancellationToken)
-    {
-        var watching = Task.WhenAll(WatchPacemakerAsync(cancellationToken), WatchStoreAsync(_node.Keys.Primary, false, cancellationToken), WatchStoreAsync(StoreKeys.Suspended, true, cancellationToken));
-        try
-        {
-            while (!cancellationToken.IsCancellationRequested)
-            {
-                await TurnAsync(cancellationToken).ConfigureAwait(false);
-                await _node.WaitAsync(_node.Config.Pacemaker.PollInterval, cancellationToken).ConfigureAwait(false);
-            }
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-        }
-
+        var watching = Task.WhenAll(
+            WatchPacemakerAsync(cancellationToken),
+            TrackAsync(_node.Keys.Primary, false, _ => _node.Wake(), cancellationToken),
+            TrackAsync(StoreKeys.Suspended, true, _ => _node.Wake(), cancellationToken));
+        await RunRoundsAsync(cancellationToken).ConfigureAwait(false);
         await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
@@ -100,69 +69,48 @@ public sealed class PacemakerSupervisor : INodeWatch, IAsyncDisposable
     {
         await _node.Report.DisposeAsync().ConfigureAwait(false);
         _node.Dispose();
-        _gate.Dispose();
     }
 
-    private async Task TurnAsync(CancellationToken cancellationToken)
+    private protected override async Task ReconcileAsync(CancellationToken cancellationToken)
     {
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
-        try
-        {
-            var published = _publisher.ReadAsync(cancellationToken);
-            var probe = _node.ProbeAsync(cancellationToken);
-            await Task.WhenAll(published, probe).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            var own = await probe.ConfigureAwait(false);
-            var before = await published.ConfigureAwait(false);
+        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
+        var published = _publisher.ReadAsync(cancellationToken);
+        var probe = _node.ProbeAsync(cancellationToken);
+        await Task.WhenAll(published, probe).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var own = await probe.ConfigureAwait(false);
+        var before = await published.ConfigureAwait(false);
 
-            var look = await _node.LookAsync(cancellationToken).ConfigureAwait(false);
-            Say(look);
-            await _publisher.TurnAsync(before, look, own, cancellationToken).ConfigureAwait(false);
-            await _node.Report.PutAsync(_node.Describe(own), cancellationToken).ConfigureAwait(false);
+        var look = await _node.LookAsync(cancellationToken).ConfigureAwait(false);
+        Say(look);
+        await _publisher.TurnAsync(before, look, own, cancellationToken).ConfigureAwait(false);
+        await _node.Report.PutAsync(_node.Describe(own), cancellationToken).ConfigureAwait(false);
 
-            _node.SuspendedNodes = await NodeSuspensions.KeepAsync(_node.Store, _node.Time, cancellationToken).ConfigureAwait(false);
-            var suspended = await Suspension.HoldsAsync(_node.Store, _node.Time, cancellationToken).ConfigureAwait(false);
-            await _debts.TurnAsync(look, suspended, cancellationToken).ConfigureAwait(false);
-            await _oldPrimary.TurnAsync(look, own, cancellationToken).ConfigureAwait(false);
-            if (own is { Role: NodeRole.Primary, State: NodeState.Running })
-            {
-                await _redirects.TurnAsync(await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken).ConfigureAwait(false) is not null, cancellationToken).ConfigureAwait(false);
-            }
+        var state = await _node.ReadStateAsync(cancellationToken).ConfigureAwait(false);
+        await _debts.TurnAsync(look, state.IsSuspended, cancellationToken).ConfigureAwait(false);
+        await _oldPrimary.TurnAsync(look, own, cancellationToken).ConfigureAwait(false);
+        if (own is { Role: NodeRole.Primary, State: NodeState.Running })
+        {
+            await _redirects.TurnAsync(await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken).ConfigureAwait(false) is not null, cancellationToken).ConfigureAwait(false);
+        }
 
-            // A repair that has not seen the end of its start leaves the old data directory.
-            var streams = own is { Role: NodeRole.Standby, State: NodeState.Running };
-            if (streams && !_cleanedUp)
-            {
-                await _node.Server.CleanUpAfterRejoinAsync(cancellationToken).ConfigureAwait(false);
-            }
+        // A repair that has not seen the end of its start leaves the old data directory.
+        var streams = own is { Role: NodeRole.Standby, State: NodeState.Running };
+        if (streams && !_cleanedUp)
+        {
+            await _node.Server.CleanUpAfterRejoinAsync(cancellationToken).ConfigureAwait(false);
+        }
 
-            _cleanedUp = streams;
-        }
-        catch (PgClusterException e)
-        {
-            PacemakerLog.TurnFailed(_node.Logger, e.Reason, e.Message);
-        }
-#pragma warning disable CA1031 // A defect in one look must not leave the node without an agent: the next look may do better.
-        catch (Exception e) when (!cancellationToken.IsCancellationRequested)
-#pragma warning restore CA1031
-        {
-            PacemakerLog.Defect(_node.Logger, e);
-        }
-        finally
-        {
-            _gate.Release();
-        }
+        _cleanedUp = streams;
     }
 
     /// <summary>Says who is what when that has changed.</summary>
     private void Say(PacemakerSnapshot look)
     {
-        var what = look.Report.Error ?? $"{look.Report.Primary} {look.Report.Synchronous}";
-        if (what == _said)
+        if (!IsNews(look.Report.Error ?? $"{look.Report.Primary} {look.Report.Synchronous}"))
         {
             return;
         }
 
-        _said = what;
         if (look.Report.Error is { } error)
         {
             PacemakerLog.Unusable(_node.Logger, error);
@@ -196,31 +144,6 @@ public sealed class PacemakerSupervisor : INodeWatch, IAsyncDisposable
 
             // It ends with Pacemaker, too, and comes back with it.
             await Task.Delay(_node.Config.Agent.StateTtl, _node.Time, cancellationToken).ConfigureAwait(false);
-        }
-    }
-
-    /// <summary>Looks again when a key has changed.</summary>
-    private async Task WatchStoreAsync(string key, bool isPrefix, CancellationToken cancellationToken)
-    {
-        while (!cancellationToken.IsCancellationRequested)
-        {
-            try
-            {
-                var watch = await _node.Store.WatchAsync(key, isPrefix, fromRevision: 0, cancellationToken).ConfigureAwait(false);
-                await using (watch.ConfigureAwait(false))
-                {
-                    _node.Wake();
-                    await foreach (var _ in watch.ReadAllAsync(cancellationToken).ConfigureAwait(false))
-                    {
-                        _node.Wake();
-                    }
-                }
-            }
-            catch (PgClusterException e)
-            {
-                PacemakerLog.TurnFailed(_node.Logger, e.Reason, e.Message);
-                await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken).ConfigureAwait(false);
-            }
         }
     }
 }

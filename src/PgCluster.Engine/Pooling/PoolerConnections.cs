@@ -1,4 +1,5 @@
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Switchover;
 using PgCluster.Engine.Topology;
@@ -22,7 +23,7 @@ internal sealed class PoolerConnections(IClusterStore store, IClusterPeers peers
     /// <summary>The poolers that lead to this cluster: none while clients are led to another database.</summary>
     public async Task<PoolerGroup> ReadAsync(CancellationToken cancellationToken)
     {
-        var redirect = Redirect.FromJson((await store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false))?.Value);
+        var redirect = await store.GetRedirectAsync(cancellationToken).ConfigureAwait(false);
         return redirect is { LeadsAway: true } ? PoolerGroup.None(peers) : await PoolerGroup.FindAsync(store, peers, config, cancellationToken).ConfigureAwait(false);
     }
 

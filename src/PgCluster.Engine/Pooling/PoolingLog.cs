@@ -56,9 +56,6 @@ internal static partial class PoolingLog
     [LoggerMessage(2026, LogLevel.Information, "Pooler {Pooler} can be led to the next primary again")]
     public static partial void TemplateMended(ILogger logger, string pooler);
 
-    [LoggerMessage(2040, LogLevel.Warning, "Watch of {Key} ended; started again")]
-    public static partial void WatchEnded(ILogger logger, string key);
-
     [LoggerMessage(2041, LogLevel.Warning, "Watch of {Key} failed; tried again: {Error}")]
     public static partial void WatchFailed(ILogger logger, string key, string error);
 

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Synchronous;
 using PgCluster.Engine.Topology;
@@ -60,7 +61,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
             }
             catch (PgClusterException e)
             {
-                NodeLog.TurnFailed(_node.Logger, e.Reason, e.Message);
+                _node.LogFailure(e);
             }
 #pragma warning disable CA1031 // A defect in one round must not leave the cluster without a role loop: the next round may do better.
             catch (Exception e) when (!cancellationToken.IsCancellationRequested)
@@ -144,7 +145,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
     }
 
     /// <summary>The server of this node while it leads with it; null otherwise.</summary>
-    private PostgresStatus? Leading => _node is { Seat.IsHeld: true, StoppedFor: null, Status: { Role: NodeRole.Primary, State: NodeState.Running } status } ? status : null;
+    private PostgresStatus? Leading => _node is { Seat.IsHeld: true, Intent.StoppedFor: null, Status: { Role: NodeRole.Primary, State: NodeState.Running } status } ? status : null;
 
     /// <summary>The members as they are now, with the roles on record where anybody has put some there.</summary>
     private async Task<IReadOnlyList<RoleMember>> ObserveAsync(PostgresStatus status, CancellationToken cancellationToken)
@@ -153,7 +154,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         if (_term != term)
         {
             // What is at hand may be older than the leadership, or not there yet: whoever has a role on record must not be taken for one that has yet to come.
-            watch.Last = RoleRecord.FromJson((await _node.Store.GetAsync(StoreKeys.Roles, cancellationToken).ConfigureAwait(false))?.Value);
+            watch.Last = await _node.Store.GetRolesAsync(cancellationToken).ConfigureAwait(false);
             _online.Clear();
             (_term, _rounds) = (term, RoleRounds.None);
         }
@@ -213,7 +214,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
 
         var commit = _node.Seat.Holding is { } holding
             ? await _node.Store.CommitAsync(
-                [holding, entry is null ? new StoreCondition.Absent(StoreKeys.Roles) : new StoreCondition.ModRevisionIs(StoreKeys.Roles, entry.ModRevision)],
+                [holding, StoreCondition.Unchanged(StoreKeys.Roles, entry)],
                 [
                     new StoreOperation.Put(StoreKeys.Roles, record.ToJson()),
                     .. plan.Changes.Count == 0 ? (StoreOperation[])[] : [Entry(plan, asked, began, _node.Time.GetElapsedTime(clock))],

@@ -22,15 +22,5 @@ public sealed record RoleRecord(string Primary, IReadOnlyDictionary<string, Memb
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.RoleRecord);
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
-    public static RoleRecord? FromJson(string? json)
-    {
-        try
-        {
-            return json is null ? null : JsonSerializer.Deserialize(json, EngineJson.Default.RoleRecord) is { Roles: not null } record ? record : null;
-        }
-        catch (JsonException)
-        {
-            return null;
-        }
-    }
+    public static RoleRecord? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.RoleRecord) is { Roles: not null } read ? read : null;
 }

@@ -16,6 +16,9 @@ public interface IClusterStore : IAsyncDisposable
     /// <summary>Reads every key that begins with <paramref name="prefix"/>, ordered by key, with the revision of the reading.</summary>
     Task<StoreRange> ListAsync(string prefix, CancellationToken cancellationToken);
 
+    /// <summary>Reads these keys, the few that begin with <paramref name="prefix"/>, and who holds the lock under <paramref name="lockPrefix"/>, all at one revision.</summary>
+    Task<StoreSnapshot> GetSnapshotAsync(IReadOnlyList<string> keys, string prefix, string lockPrefix, CancellationToken cancellationToken);
+
     /// <summary>The first keys that begin with <paramref name="prefix"/>, as many as there are beyond <paramref name="keep"/>, but at most as one transaction can delete.</summary>
     Task<IReadOnlyList<string>> ListSurplusAsync(string prefix, int keep, CancellationToken cancellationToken);
 

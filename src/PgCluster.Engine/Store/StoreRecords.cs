@@ -13,6 +13,9 @@ public sealed record StoreEntry(string Key, string Value, long CreateRevision, l
 /// <param name="Revision">The store's revision at the reading: a watch from the next one misses nothing.</param>
 public sealed record StoreRange(IReadOnlyList<StoreEntry> Entries, long Revision);
 
+/// <summary>Those of the keys asked for that exist, and the holder of a lock, all at one revision.</summary>
+public sealed record StoreSnapshot(IReadOnlyList<StoreEntry> Entries, StoreLockState? Lock);
+
 /// <summary>What a compare-and-update did.</summary>
 /// <param name="Changed">False when the value was the same already.</param>
 /// <param name="Entry">The record as it stands now.</param>
@@ -26,6 +29,9 @@ public sealed record StoreCommit(bool Succeeded, long Revision);
 /// <summary>A condition of a transaction.</summary>
 public abstract record StoreCondition(string Key)
 {
+    /// <summary>The key is as it was read; <paramref name="read"/> is null when it was absent.</summary>
+    public static StoreCondition Unchanged(string key, StoreEntry? read) => read is null ? new Absent(key) : new ModRevisionIs(key, read.ModRevision);
+
     /// <summary>The key is absent.</summary>
     public sealed record Absent(string Key) : StoreCondition(Key);
 
@@ -52,6 +58,12 @@ public abstract record StoreOperation(string Key)
 /// <summary>What a watch delivers.</summary>
 public abstract record StoreEvent(long Revision)
 {
+    /// <summary>Where one key is tracked: that key after this event; null when it is absent.</summary>
+    public StoreEntry? After => this is Current { Range.Entries: [var entry] } ? entry : (this as Put)?.Entry;
+
+    /// <summary>What stands there now, whatever was missed before. Only a <see cref="State.KeyLoop"/> says so.</summary>
+    public sealed record Current(StoreRange Range) : StoreEvent(Range.Revision);
+
     /// <summary>A key was written.</summary>
     public sealed record Put(StoreEntry Entry) : StoreEvent(Entry.ModRevision);
 

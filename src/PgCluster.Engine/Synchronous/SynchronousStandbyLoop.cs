@@ -93,7 +93,7 @@ internal sealed partial class SynchronousStandbyLoop(
     {
         var present = SynchronousList.Parse(before.SynchronousStandbyNames);
         var own = First(present, _config, _self, node => ballot.Voters?.Contains(node, StringComparer.Ordinal) ?? isHealthy(node) != false,
-            ballot.SuspendedNodes.ContainsKey, _isVoter, ballot.LastLeader?.Node);
+            ballot.State.SuspendedNodes.ContainsKey, _isVoter, ballot.LastLeader?.Node);
         if (!own.IsSameAs(present))
         {
             await _server.SetSynchronousStandbysAsync(own.Text, cancellationToken).ConfigureAwait(false);

@@ -7,6 +7,7 @@ using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Restart;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Switchover;
 
@@ -18,8 +19,6 @@ namespace PgCluster.Engine.Topology;
 /// </summary>
 public sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
-    private readonly StoreKeys _keys = new(config.Etcd.PrimaryKey);
-
     /// <summary>Every node of the configuration.</summary>
     public async Task<IReadOnlyList<NodeObservation>> ObserveNodesAsync(CancellationToken cancellationToken)
     {
@@ -72,23 +71,8 @@ public sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, Cl
             return view;
         }
 
-        var published = store.GetAsync(_keys.Primary, cancellationToken);
-        var decision = store.GetAsync(StoreKeys.Operation, cancellationToken);
-        var synchronous = store.GetAsync(StoreKeys.Synchronous, cancellationToken);
-        var redirect = store.GetAsync(StoreKeys.Redirect, cancellationToken);
-        var leader = store.GetAsync(StoreKeys.Leader, cancellationToken);
-        var held = store.GetLockAsync(_keys.Lock, cancellationToken);
-        await Task.WhenAll(published, decision, synchronous, redirect, leader, held).ConfigureAwait(false);
-        view = view with
-        {
-            PublishedPrimary = await published.ConfigureAwait(false),
-            Decision = OperationDecision.FromJson((await decision.ConfigureAwait(false))?.Value),
-            Synchronous = SynchronousPolicyRecord.FromJson((await synchronous.ConfigureAwait(false))?.Value),
-            Redirect = Redirect.FromJson((await redirect.ConfigureAwait(false))?.Value),
-            Leader = LeaderRecord.FromJson((await leader.ConfigureAwait(false))?.Value),
-            Lock = await held.ConfigureAwait(false),
-        };
-
+        var state = await ClusterState.ReadAsync(store, config, cancellationToken).ConfigureAwait(false);
+        view = view with { PublishedPrimary = state.Published, Decision = state.Operation, Synchronous = state.Synchronous, Redirect = state.Redirect, Leader = state.Leader, Lock = state.Lock };
         if (view.Primary is { } primary)
         {
             var blockers = FromPrimaryAsync((agent, ct) => agent.GetOpenTransactionsAsync(config.Failover.BlockerAge, ct));
@@ -182,7 +166,7 @@ public sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, Cl
     {
         try
         {
-            return LastLeader.FromJson((await WithinAsync(ct => store.GetAsync(StoreKeys.LastLeader, ct), cancellationToken).ConfigureAwait(false))?.Value);
+            return await WithinAsync(store.GetLastLeaderAsync, cancellationToken).ConfigureAwait(false);
         }
         catch (PgClusterException)
         {

@@ -76,6 +76,26 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
     }
 
     [Fact]
+    public async Task A_snapshot_has_what_was_asked_for_and_never_half_a_transaction()
+    {
+        await using var store = Server.Connect();
+        await using var held = await store.AcquireLockAsync("/k/", new LockHolder("ann", "test"), TimeSpan.FromSeconds(60), Poll.Budget, Token);
+        await WriteAsync(0);
+        for (var i = 1; i < 20; i++)
+        {
+            var writing = WriteAsync(i);
+            var snapshot = await store.GetSnapshotAsync(["/k", "/absent"], "/p/", "/k/", Token);
+            await writing;
+
+            Assert.Equal(["/k", "/p/1"], snapshot.Entries.Select(e => e.Key).Order());
+            Assert.Single(snapshot.Entries.DistinctBy(e => e.Value));
+            Assert.Equal((held.Key, "ann"), (snapshot.Lock?.Key, snapshot.Lock?.Holder.Name));
+        }
+
+        Task WriteAsync(int i) => store.CommitAsync([], [new StoreOperation.Put("/k", $"{i}"), new StoreOperation.Put("/p/1", $"{i}")], Token);
+    }
+
+    [Fact]
     public async Task Carries_values_of_a_megabyte()
     {
         await using var store = Server.Connect();
@@ -281,6 +301,7 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
         await Poll.UntilAsync("its member says so", async () => Assert.Single((await store.GetHealthAsync(Token)).Endpoints).IsFull);
         var renewed = lease.RenewedAt;
         await Poll.UntilAsync("the lease is renewed", () => lease.RenewedAt != renewed);
+        Assert.Equal("v", Assert.Single((await store.GetSnapshotAsync(["/k"], "/p/", "/lock/", Token)).Entries).Value);
         Assert.Equal("v", (await store.GetAsync("/k", Token))?.Value);
     }
 

@@ -186,8 +186,9 @@ public sealed class StreamDrainTests : IAsyncDisposable
         await StartAsync();
         var moved = new TaskCompletionSource<(string, string)>(TaskCreationOptions.RunContinuationsAsynchronously);
         var address = new HostPort("127.0.0.1", _ports.Take());
-        await using var listener = new PgcmListener(new NodeConfig { Name = "pg01", Host = "127.0.0.1", Agent = _address, Http = _address, Pgcm = address }, new ClusterConfig { Name = "it" }, _handoff, TimeProvider.System);
-        await listener.StartAsync(new PgcmFailoverService([], new Migration(moved.Task), TimeProvider.System));
+        await using var listener = DaemonServer.CreatePlainText(address, new ClusterConfig { Name = "it" }, _handoff, TimeProvider.System);
+        listener.Serve(Protos.Pgcm.Failover.BindService(new PgcmFailoverService([], new Migration(moved.Task), TimeProvider.System)));
+        await listener.StartAsync();
         listener.Open();
         using var channel = GrpcConnection.Open(new Uri($"http://{address}"));
         var call = new Protos.Pgcm.Failover.FailoverClient(channel).migrateAsync(new Protos.Pgcm.Empty(), cancellationToken: Token);
@@ -205,11 +206,12 @@ public sealed class StreamDrainTests : IAsyncDisposable
     public async Task That_client_is_served_from_the_addresses_that_are_named(string clients, bool isServed)
     {
         await StartAsync();
-        var node = new NodeConfig { Name = "pg01", Host = "127.0.0.1", Agent = _address, Http = _address, Pgcm = new HostPort("127.0.0.1", _ports.Take()) };
-        await using var listener = new PgcmListener(node, new ClusterConfig { Name = "it", Agent = new AgentConfig { PgcmClients = [clients] } }, _handoff, TimeProvider.System);
-        await listener.StartAsync(new PgcmFailoverService([], new Migration(Task.FromResult(("pg02", "127.0.0.1"))), TimeProvider.System));
+        var address = new HostPort("127.0.0.1", _ports.Take());
+        await using var listener = DaemonServer.CreatePlainText(address, new ClusterConfig { Name = "it", Agent = new AgentConfig { PgcmClients = [clients] } }, _handoff, TimeProvider.System);
+        listener.Serve(Protos.Pgcm.Failover.BindService(new PgcmFailoverService([], new Migration(Task.FromResult(("pg02", "127.0.0.1"))), TimeProvider.System)));
+        await listener.StartAsync();
         listener.Open();
-        using var channel = GrpcConnection.Open(new Uri($"http://{node.Pgcm}"));
+        using var channel = GrpcConnection.Open(new Uri($"http://{address}"));
 
         var refusal = await Record.ExceptionAsync(async () => await new Protos.Pgcm.Failover.FailoverClient(channel).migrateAsync(new Protos.Pgcm.Empty(), cancellationToken: Token));
 

@@ -18,6 +18,7 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
     private readonly FakeTimeProvider _time = new();
     private readonly IClusterStore _store = Substitute.For<IClusterStore>();
     private readonly Channel<StoreEvent> _events = Channel.CreateUnbounded<StoreEvent>();
+    private readonly Channel<StoreEvent> _memberEvents = Channel.CreateUnbounded<StoreEvent>();
     private readonly ConcurrentDictionary<string, ServerAnswer> _servers = new();
     private readonly ConcurrentQueue<string> _warnings = [];
     private readonly IAsyncEnumerator<PrimaryChange> _changes;
@@ -28,6 +29,7 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
         probe.LookAsync(Arg.Any<NodeConfig>(), Arg.Any<TimeSpan>(), Arg.Any<CancellationToken>()).Returns(call =>
             new ServerLook(call.Arg<NodeConfig>().Name, _servers.GetValueOrDefault(call.Arg<NodeConfig>().Name, ServerAnswer.Standby), TimeSpan.Zero, TimeSpan.Zero, 1, new Lsn(1)));
         _store.WatchAsync(File.Etcd.PrimaryKey, false, Arg.Any<long>(), Arg.Any<CancellationToken>()).Returns(_ => new FakeWatch(_events));
+        _store.WatchAsync(StoreKeys.Members, true, Arg.Any<long>(), Arg.Any<CancellationToken>()).Returns(_ => new FakeWatch(_memberEvents));
         Members(0);
         Published("h:5001", 5);
         _changes = new PrimaryWatch(_store, probe, File, File, _time).ReadAsync(_warnings.Enqueue, TestContext.Current.CancellationToken).GetAsyncEnumerator(TestContext.Current.CancellationToken);
@@ -41,6 +43,8 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
         _events.Writer.TryWrite(new StoreEvent.Put(new StoreEntry(File.Etcd.PrimaryKey, "h:5004", 5, 8, 2)));
         Assert.Equal((PrimaryChangeKind.Changed, "pg04", 8L), Told(await NextAsync()));
 
+        // Only now does the news of the node come.
+        _memberEvents.Writer.TryWrite(new StoreEvent.Gap(7));
         _servers["pg01"] = _servers["pg04"] = ServerAnswer.Writes;
         var split = await NextAsync();
         Assert.Equal((PrimaryChangeKind.SplitBrain, "pg04", 8L), Told(split));
@@ -48,6 +52,7 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
 
         // Nobody looks at it any more.
         Members(9);
+        _memberEvents.Writer.TryWrite(new StoreEvent.Delete(StoreKeys.Members + "pg04", 9));
         Assert.Equal(PrimaryChangeKind.SplitBrainEnded, (await NextAsync()).Kind);
     }
 
@@ -78,6 +83,18 @@ public sealed class PrimaryWatchTests : IAsyncDisposable
 
         _events.Writer.TryWrite(new StoreEvent.Delete(File.Etcd.PrimaryKey, 31));
         Assert.Equal((PrimaryChangeKind.Removed, null, 31L), Told(await NextAsync()));
+    }
+
+    [Fact]
+    public async Task A_new_primary_is_told_without_a_question_to_etcd()
+    {
+        await NextAsync();
+        _store.ClearReceivedCalls();
+
+        _events.Writer.TryWrite(new StoreEvent.Put(new StoreEntry(File.Etcd.PrimaryKey, "h:5002", 5, 6, 2)));
+
+        Assert.Equal((PrimaryChangeKind.Changed, "pg02", 6L), Told(await NextAsync()));
+        Assert.Empty(_store.ReceivedCalls());
     }
 
     public ValueTask DisposeAsync() => _changes.DisposeAsync();

@@ -5,12 +5,13 @@ using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Election;
 
 public sealed class ElectionBallotTests
 {
-    private readonly IClusterStore _store = Substitute.For<IClusterStore>();
+    private readonly IClusterStore _store = StoreSubstitute.Create();
 
     [Fact]
     public async Task A_node_whose_agent_says_that_it_cannot_lead_votes_and_another_wins()
@@ -21,7 +22,7 @@ public sealed class ElectionBallotTests
         Put(StoreKeys.Synchronous, Engine.Failover.SynchronousPolicyRecord.Parse("pg01", 1, "ANY 1 (pg02, pg03)").ToJson());
         var config = new ClusterConfig { Name = "test", Nodes = [Node("pg01"), Node("pg02"), Node("pg03")] };
 
-        var verdict = await (await ElectionBallot.ReadAsync(_store, cancel)).VoteAsync(config, (node, _) => Task.FromResult(Vote(node.Name)), "pg01", _ => null, TimeProvider.System, cancel);
+        var verdict = await (await ElectionBallot.ReadAsync(_store, config, cancel)).VoteAsync(config, (node, _) => Task.FromResult(Vote(node.Name)), "pg01", _ => null, TimeProvider.System, cancel);
 
         Assert.Equal("pg03", verdict.Winner);
         Assert.True(verdict.Vouched);

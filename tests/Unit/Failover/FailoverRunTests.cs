@@ -8,6 +8,7 @@ using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Restart;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Failover;
 
@@ -15,7 +16,7 @@ namespace PgCluster.Tests.Unit.Failover;
 public sealed class FailoverRunTests : IDisposable
 {
     private readonly IClusterPeers _peers = Substitute.For<IClusterPeers>();
-    private readonly IClusterStore _store = Substitute.For<IClusterStore>();
+    private readonly IClusterStore _store = StoreSubstitute.Create();
     private readonly Dictionary<string, StoreEntry> _entries = new(StringComparer.Ordinal);
     private readonly Dictionary<string, INodeAgent> _agents = new(StringComparer.Ordinal);
     private readonly Dictionary<string, IPoolerAgent> _keepers = new(StringComparer.Ordinal);

@@ -1,4 +1,5 @@
 using PgCluster.Engine.Store;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Leadership;
 
@@ -108,6 +109,9 @@ internal sealed class FakeLeaderStore(TimeProvider time) : IClusterStore
         throw new NotSupportedException();
 
     public Task<StoreLockState?> GetLockAsync(string prefix, CancellationToken cancellationToken) => Task.FromResult(Lock);
+
+    public Task<StoreSnapshot> GetSnapshotAsync(IReadOnlyList<string> keys, string prefix, string lockPrefix, CancellationToken cancellationToken) =>
+        StoreSubstitute.KeyByKeyAsync(this, keys, prefix, lockPrefix, cancellationToken);
 
     public Task<StoreHealth> GetHealthAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
 

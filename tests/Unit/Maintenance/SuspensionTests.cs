@@ -1,6 +1,7 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Maintenance;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Topology;
 using PgCluster.Tests.Unit.Leadership;
 using PgCluster.Tests.Unit.Support;
@@ -44,14 +45,16 @@ public sealed class SuspensionTests : IAsyncDisposable
 
         // The fake never ends a lease by itself, as an etcd whose leader changes again and again.
         _time.Advance(TimeSpan.FromHours(2));
-        Assert.True(await Suspension.HoldsAsync(_store, _time, Token));
-        Assert.Equal(["pg02", "pg03"], (await NodeSuspensions.KeepAsync(_store, _time, Token)).Keys.Order());
+        Assert.True((await RoundAsync()).IsSuspended);
+        Assert.Equal(["pg02", "pg03"], (await RoundAsync()).SuspendedNodes.Keys.Order());
 
         _time.Advance(SuspensionEnd.ClockMargin);
-        Assert.False(await Suspension.HoldsAsync(_store, _time, Token));
-        Assert.Equal(["pg03"], (await NodeSuspensions.KeepAsync(_store, _time, Token)).Keys);
+        Assert.False((await RoundAsync()).IsSuspended);
+        Assert.Equal(["pg03"], (await RoundAsync()).SuspendedNodes.Keys);
         Assert.Null(await Suspension.ReadAsync(_store, Token));
         Assert.Equal(["pg03"], (await NodeSuspensions.ReadAsync(_store, Token)).Keys);
+
+        async Task<ClusterState> RoundAsync() => await (await ClusterState.ReadAsync(_store, Config, Token)).EndOverdueSuspensionsAsync(_store, _time, Token);
     }
 
     [Fact]

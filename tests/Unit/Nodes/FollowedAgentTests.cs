@@ -17,7 +17,7 @@ public sealed class FollowedAgentTests : IAsyncDisposable
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);
 
     private readonly FakeTimeProvider _time = new();
-    private readonly IClusterStore _store = Substitute.For<IClusterStore>();
+    private readonly IClusterStore _store = StoreSubstitute.Create();
     private readonly ClusterConfig _config = new()
     {
         Name = "c",

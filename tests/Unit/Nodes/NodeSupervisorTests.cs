@@ -18,7 +18,7 @@ namespace PgCluster.Tests.Unit.Nodes;
 public sealed class NodeSupervisorTests : IAsyncDisposable
 {
     private readonly IPostgresServer _server = Substitute.For<IPostgresServer>();
-    private readonly IClusterStore _store = Substitute.For<IClusterStore>();
+    private readonly IClusterStore _store = StoreSubstitute.Create();
     private readonly FakeGuard _guard = new(TimeProvider.System);
     private readonly ConcurrentDictionary<string, string> _keys = new(StringComparer.Ordinal);
     private readonly RecordingLogger<NodeSupervisor> _log = new();

@@ -21,7 +21,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     private readonly IPacemaker _pacemaker = Substitute.For<IPacemaker>();
     private readonly IPostgresServer _server = Substitute.For<IPostgresServer>();
     private readonly IServerProbe _servers = Substitute.For<IServerProbe>();
-    private readonly IClusterStore _store = Substitute.For<IClusterStore>();
+    private readonly IClusterStore _store = StoreSubstitute.Create();
     private readonly RecordingLogger<PacemakerSupervisor> _log = new();
     private readonly PacemakerSupervisor _agent;
 
@@ -124,7 +124,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
             return Task.FromResult(SampleCib.Of("STOP", "PRI", "HS:sync"));
         });
         var looks = 0;
-        _store.ListAsync(default!, Token).ReturnsForAnyArgs(_ =>
+        _store.ListAsync(PendingCleanup.Prefix, Arg.Any<CancellationToken>()).Returns(_ =>
         {
             looks++;
             return Task.FromResult(new StoreRange([], 1));
@@ -161,7 +161,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
         HasLockFile();
         Sees(SampleCib.Of("STOP", "HS:alone", "HS:sync"));
         var looks = 0;
-        _store.ListAsync(default!, Token).ReturnsForAnyArgs(_ =>
+        _store.ListAsync(PendingCleanup.Prefix, Arg.Any<CancellationToken>()).Returns(_ =>
         {
             looks++;
             return Task.FromResult(new StoreRange([], 1));
@@ -287,11 +287,14 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     public async Task What_Pacemaker_does_is_not_done_behind_its_back()
     {
         var held = Put("/master/lock", "");
-        var operation = new OperationToken("op1", held.Key, held.CreateRevision);
+        var operation = Adapters.Peers.PeerMessages.ToWire(new OperationToken("op1", held.Key, held.CreateRevision));
+        var service = new NodeAgentService(_agent.Commands, new(_store, Substitute.For<IClusterPeers>(), new ClusterConfig { Name = "c" }, TimeProvider.System, "pg01"));
+        var call = Substitute.ForPartsOf<global::Grpc.Core.ServerCallContext>();
+        call.UserState["__HttpContext"] = new Microsoft.AspNetCore.Http.DefaultHttpContext();
         Func<Task>[] orders =
         [
-            () => _agent.Commands.PromoteAsync(operation, Token), () => _agent.Commands.StopPrimaryAsync(operation, "pg02", TimeSpan.FromSeconds(1), Token),
-            () => _agent.Commands.FollowAsync(operation, Primary, Token), () => _agent.Commands.RestartServerAsync(operation, Token), () => _agent.Commands.VoteAsync(Token),
+            () => service.Promote(new() { Operation = operation }, call), () => service.StopPrimary(new() { Operation = operation }, call),
+            () => service.Follow(new() { Operation = operation }, call), () => service.RestartServer(new() { Operation = operation }, call), () => service.Vote(new(), call),
         ];
 
         foreach (var order in orders)

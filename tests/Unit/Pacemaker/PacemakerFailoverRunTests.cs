@@ -6,6 +6,7 @@ using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 
@@ -13,7 +14,7 @@ namespace PgCluster.Tests.Unit.Pacemaker;
 public sealed class PacemakerFailoverRunTests
 {
     private readonly IClusterPeers _peers = Substitute.For<IClusterPeers>();
-    private readonly IClusterStore _store = Substitute.For<IClusterStore>();
+    private readonly IClusterStore _store = StoreSubstitute.Create();
     private readonly Dictionary<string, IPacemakerAgent> _agents = new(StringComparer.Ordinal);
     private readonly ClusterConfig _config = new()
     {

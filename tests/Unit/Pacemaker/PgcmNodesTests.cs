@@ -8,6 +8,7 @@ using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 
@@ -17,7 +18,7 @@ public sealed class PgcmNodesTests
     private static readonly Lsn Written = new(0x3000100);
 
     private readonly IClusterPeers _peers = Substitute.For<IClusterPeers>();
-    private readonly IClusterStore _store = Substitute.For<IClusterStore>();
+    private readonly IClusterStore _store = StoreSubstitute.Create();
     private readonly ClusterConfig _config = new()
     {
         Name = "shop",

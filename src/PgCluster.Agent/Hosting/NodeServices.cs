@@ -1,0 +1,101 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Adapters.Peers;
+using PgCluster.Agent.Services;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Failover;
+using PgCluster.Engine.Health;
+using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.Store;
+using PgCluster.Protos.Pgcm;
+using PgCluster.Protos.V1;
+
+namespace PgCluster.Agent.Hosting;
+
+/// <summary>What runs around a node's agent under either manager: its listeners, its health checks and its poolers.</summary>
+internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClusterStore store, NodeParts parts, DaemonHandoff handoff, TimeProvider time, ILoggerFactory logs) : IAsyncDisposable
+{
+    private readonly DaemonServer _server = DaemonServer.Create(self.Agent, self.Http, config, handoff, time);
+
+    // pgsql-cluster-manager's clients know no certificates, so anybody who reaches this address may pause and move: a listener of its own, and only where nodes.pgcm asks for it.
+    private readonly DaemonServer? _pgcm = self.Pgcm is { } address ? DaemonServer.CreatePlainText(address, config, handoff, time) : null;
+    private Task _listening = Task.CompletedTask;
+
+    public GrpcClusterPeers Peers { get; } = new(config, time);
+
+    public HealthWatch Consensus { get; } = new(config, store, time, logs.CreateLogger<HealthWatch>());
+
+    private HealthMonitor Health => field ??= new(self.Name, config, store, Peers, time, logs.CreateLogger<HealthMonitor>());
+
+    private DaemonServer[] Listeners => _pgcm is null ? [_server] : [_server, _pgcm];
+
+    /// <summary>Starts the listeners; they take no calls before <see cref="RunAsync"/>.</summary>
+    public Task ListenAsync(AgentLoop node, IPgcmMigration migration, string? file)
+    {
+        var pgcm = new PgcmFailoverService(parts.Poolers, migration, time);
+        _pgcm?.Serve(Failover.BindService(pgcm));
+        _server.Serve(
+        [
+            DaemonKeeper.BindService(new DaemonKeeperService(handoff)),
+            NodeAgent.BindService(new NodeAgentService(node.Commands, new DataLossCheck(store, Peers, config, time, self.Name))),
+            .. node.Commands is PacemakerCommands pacemaker ? new[] { PacemakerAgent.BindService(new PacemakerAgentService(pacemaker)) } : [],
+            PoolerKeeper.BindService(new PoolerKeeperService(parts.Poolers)),
+            Failover.BindService(pgcm),
+        ]);
+        new NodeEndpoints(node, parts.Poolers, Health, new HealthGauges(Health, Consensus, config), config.Name, self.Name, file).Map(_server.App);
+        return _listening = Task.Run(() => Task.WhenAll(Listeners.Select(l => l.StartAsync())));
+    }
+
+    /// <summary>Returns when the process before this one, if any, has ended its work and said what it knew.</summary>
+    public async Task InheritAsync(CancellationToken cancellationToken)
+    {
+        await handoff.ReadyAsync(cancellationToken).ConfigureAwait(false);
+        if (handoff.TakeInherited() is { } inherited)
+        {
+            parts.GoOnFrom(inherited);
+        }
+    }
+
+    /// <summary>Works until a successor asks for the work or <paramref name="stop"/> is cancelled, as it always is afterwards.</summary>
+    public async Task RunAsync(AgentLoop node, HandoffAttempt attempt, CancellationTokenSource stop, Func<CancellationToken, Task>? beside = null)
+    {
+        Array.ForEach(Listeners, l => l.Open());
+        handoff.Orders.DrainAsync = deadline => Task.WhenAll(Listeners.Select(l => l.UntilUnusedAsync(deadline)));
+        handoff.UntilAtRest = async token =>
+        {
+            await node.UntilAtRestAsync(token).ConfigureAwait(false);
+            await Task.WhenAll(Listeners.Select(l => l.UntilAtRestAsync(token))).ConfigureAwait(false);
+        };
+        Task[] work =
+        [
+            node.RunAsync(stop.Token),
+            Health.RunAsync(stop.Token, attempt.Asked),
+            Consensus.RunAsync(stop.Token),
+            beside?.Invoke(stop.Token) ?? Task.CompletedTask,
+            _pgcm is null ? Task.CompletedTask : ServeAsync(_pgcm, []),
+            .. parts.Poolers.Select(p => KeptPoolers.ServeAsync(p, config, store, time, logs, stop.Token, attempt.Asked)),
+        ];
+        try
+        {
+            await ServeAsync(_server, work).ConfigureAwait(false);
+        }
+        finally
+        {
+            await stop.CancelAsync().ConfigureAwait(false);
+            await Task.WhenAll(work).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        async Task ServeAsync(DaemonServer listener, Task[] watched)
+        {
+            await _listening.ConfigureAwait(false);
+            await listener.RunUntilAsync(watched, stop.Token, attempt.Asked).ConfigureAwait(false);
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        Peers.Dispose();
+        await (_pgcm?.DisposeAsync() ?? ValueTask.CompletedTask).ConfigureAwait(false);
+        await _server.DisposeAsync().ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,97 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Membership;
+using PgCluster.Engine.State;
+using PgCluster.Engine.Topology;
+
+namespace PgCluster.Engine.Nodes;
+
+/// <summary>Gathers what <see cref="NodeRule"/> decides by, once a round, and tells lease, failsafe and suspicion what the store has said.</summary>
+internal sealed class SituationReader(NodeContext node, NodeLeader leading, NodeFailsafe failsafe, NodeSuspicion suspicion)
+{
+    // Read again whenever the watch says that there is something to read, or may have missed it.
+    private volatile bool _membersDue = true;
+
+    public LastLeader? LastLeader { get; private set; }
+
+    /// <summary>When the leader's silence means something next, unless it is heard of; null when nobody else leads, or its silence means nothing.</summary>
+    public TimeSpan? NextSilence { get; private set; }
+
+    public void MembersChanged()
+    {
+        _membersDue = true;
+        node.Wake();
+    }
+
+    public async Task<NodeSituation> ReadAsync(PostgresStatus status, CancellationToken cancellationToken)
+    {
+        var state = await node.ReadStateAsync(cancellationToken).ConfigureAwait(false);
+        node.Cluster ??= state.Cluster;
+        await VerifyMembersAsync(cancellationToken).ConfigureAwait(false);
+        node.WaitsFor = node.Cluster is null && state[StoreKeys.LastLeader] is null
+            ? FirstStartRule.WhyWait(node.Config, await node.Store.GetReportsAsync(cancellationToken).ConfigureAwait(false))
+            : null;
+        var (leader, last, suspended) = (state.Leader, state.LastLeader, state.IsSuspended);
+        node.Seat.Enforced = CrashRule.AnotherMayTakeOver(node.Config, node.Self) && !suspended;
+        LastLeader = last;
+        NextSilence = null;
+        if (leader is not null && leader.Node != node.Self.Name)
+        {
+            var (suspected, killed) = (node.Silence.UntilSuspected(leader, last, state.Heartbeat), node.Silence.UntilKilled(leader, last, state.Heartbeat));
+            suspicion.Look(leader, suspected, killed, node.Config.Failover.Mode == FailoverMode.Automatic && !suspended && !failsafe.IsPromised);
+            NextSilence = suspected > TimeSpan.Zero ? suspected : killed;
+            leader = killed == TimeSpan.Zero ? null : leader;
+        }
+
+        var report = leader is not null && leader.Node != node.Self.Name ? await node.ReportOfAsync(leader.Node, cancellationToken).ConfigureAwait(false) : null;
+        node.LastSaidByLeader = report ?? node.LastSaidByLeader;
+        failsafe.Saw(leader);
+        return new NodeSituation(node.Self.Name, status)
+        {
+            Cluster = node.Cluster,
+            MayBegin = node.WaitsFor is null,
+            Leader = leader,
+            HoldsSeat = node.Seat.IsHeld,
+            LeaderIsPrimary = report?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running },
+            LeaderStreams = report?.Postgres.State is NodeState.Running or NodeState.NotStreaming,
+            LeaderSlots = report?.Postgres.Slots ?? [],
+            LastLeader = last,
+            PublishedNode = PrimaryAddress.TryParse(state.Published?.Value, out var address)
+                ? node.Config.Nodes.FirstOrDefault(n => n.Host == address.Host && n.Port == address.Port)?.Name
+                : null,
+            Decision = state.Operation,
+            Locked = state.Lock is not null,
+            Starting = node.Intent.Starting,
+            StoppedByAgent = node.Intent.StoppedByAgent,
+            Stranded = node.StrandedSince != 0 && node.Time.GetElapsedTime(node.StrandedSince) > node.Config.Failover.FollowTimeout / 3,
+            OthersHadTheirChance = node.LeaderlessSince != 0 && node.Time.GetElapsedTime(node.LeaderlessSince) > CrashRule.ChanceForOthers(node.Config),
+            AnotherIsBetter = leading.AnotherIsBetter(),
+            Promised = failsafe.IsPromised,
+            Mode = node.Config.Failover.Mode,
+            Suspended = suspended,
+        };
+    }
+
+    /// <summary>Ends the round unless the cluster's nodes still are those this agent began with.</summary>
+    private async Task VerifyMembersAsync(CancellationToken cancellationToken)
+    {
+        if (!_membersDue)
+        {
+            return;
+        }
+
+        _membersDue = false;
+        try
+        {
+            if (!node.IsCurrent(await Members.ReadAsync(node.Store, cancellationToken).ConfigureAwait(false)))
+            {
+                throw new PgClusterException(Reason.PlanStale, "the cluster's nodes have changed: this agent begins anew with those it has now");
+            }
+        }
+        catch
+        {
+            _membersDue = true;
+            throw;
+        }
+    }
+}

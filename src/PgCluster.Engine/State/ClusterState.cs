@@ -1,0 +1,83 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Failover;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Maintenance;
+using PgCluster.Engine.Membership;
+using PgCluster.Engine.Store;
+using PgCluster.Engine.Switchover;
+using PgCluster.Engine.Topology;
+
+namespace PgCluster.Engine.State;
+
+/// <summary>The cluster's small keys, read in one request at one revision. A record is null when its key is absent or unreadable, and is parsed when it is first used.</summary>
+public sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
+{
+    /// <summary>Who leads.</summary>
+    public LeaderRecord? Leader => field ??= LeaderRecord.FromJson(this[StoreKeys.Leader]?.Value);
+
+    /// <summary>Who led last.</summary>
+    public LastLeader? LastLeader => field ??= LastLeader.FromJson(this[StoreKeys.LastLeader]?.Value);
+
+    /// <summary>The leader's latest heartbeat.</summary>
+    public StoreEntry? Heartbeat => this[StoreKeys.LeaderHeartbeat];
+
+    /// <summary>The decision of the current or last operation.</summary>
+    public OperationDecision? Operation => field ??= OperationDecision.FromJson(this[StoreKeys.Operation]?.Value);
+
+    /// <summary>The synchronous policies in force.</summary>
+    public SynchronousPolicyRecord? Synchronous => field ??= SynchronousPolicyRecord.FromJson(this[StoreKeys.Synchronous]?.Value);
+
+    /// <summary>Which database system the cluster is.</summary>
+    public ClusterIdentity? Cluster => field ??= ClusterIdentity.FromJson(this[StoreKeys.Cluster]?.Value);
+
+    /// <summary>Another database that clients move to, or have moved to.</summary>
+    public Redirect? Redirect => field ??= Redirect.FromJson(this[StoreKeys.Redirect]?.Value);
+
+    /// <summary>The primary's published address.</summary>
+    public StoreEntry? Published => this[keys.Primary];
+
+    /// <summary>Who holds the cluster's lock.</summary>
+    public StoreLockState? Lock => snapshot.Lock;
+
+    /// <summary>True while automatic failover is suspended.</summary>
+    public bool IsSuspended => this[StoreKeys.Suspended] is not null;
+
+    /// <summary>The nodes out of service, by name.</summary>
+    public IReadOnlyDictionary<string, NodeSuspension> SuspendedNodes => field ??= NodeSuspensions.From(snapshot.Entries.Where(IsSuspendedNode));
+
+    /// <summary>One of the keys as it was read; null when it was absent.</summary>
+    public StoreEntry? this[string key] => snapshot.Entries.FirstOrDefault(e => e.Key == key);
+
+    /// <summary>Reads it.</summary>
+    public static async Task<ClusterState> ReadAsync(IClusterStore store, ClusterConfig config, CancellationToken cancellationToken)
+    {
+        var keys = new StoreKeys(config.Etcd.PrimaryKey);
+        string[] small =
+        [
+            keys.Primary, StoreKeys.Leader, StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.Operation,
+            StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended,
+        ];
+        return new(keys, await store.GetSnapshotAsync(small, StoreKeys.SuspendedNodes, keys.Lock, cancellationToken).ConfigureAwait(false));
+    }
+
+    /// <summary>The condition that a key still is as it was read.</summary>
+    public StoreCondition Unchanged(string key) => StoreCondition.Unchanged(key, this[key]);
+
+    /// <summary>For an agent: deletes the suspensions whose time is over (<see cref="SuspensionEnd"/>), and returns the state without them.</summary>
+    public async Task<ClusterState> EndOverdueSuspensionsAsync(IClusterStore store, TimeProvider time, CancellationToken cancellationToken)
+    {
+        var standing = new List<StoreEntry>();
+        foreach (var entry in snapshot.Entries)
+        {
+            var until = entry.Key == StoreKeys.Suspended ? Suspension.FromJson(entry.Value)?.Until : IsSuspendedNode(entry) ? NodeSuspensions.FromJson(entry.Value)?.Until : null;
+            if (!await SuspensionEnd.TryAsync(store, entry, until, time, cancellationToken).ConfigureAwait(false))
+            {
+                standing.Add(entry);
+            }
+        }
+
+        return new(keys, snapshot with { Entries = standing });
+    }
+
+    private static bool IsSuspendedNode(StoreEntry entry) => entry.Key.StartsWith(StoreKeys.SuspendedNodes, StringComparison.Ordinal);
+}
