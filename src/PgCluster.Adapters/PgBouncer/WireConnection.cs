@@ -154,7 +154,7 @@ internal sealed class WireConnection : IAsyncDisposable
                 throw new ArgumentException("a query cannot contain a zero byte", nameof(queries));
             }
 
-            WriteMessage(message, (byte)'Q', Encoding.UTF8.GetBytes(sql + '\0'));
+            WireMessages.WriteMessage(message, (byte)'Q', Encoding.UTF8.GetBytes(sql + '\0'));
         }
 
         _pending += queries.Count;
@@ -173,16 +173,16 @@ internal sealed class WireConnection : IAsyncDisposable
                 switch (type)
                 {
                     case (byte)'T':
-                        result.SetColumns(ReadColumns(body.Span));
+                        result.SetColumns(WireMessages.ReadColumns(body.Span));
                         break;
                     case (byte)'D':
-                        result.Add(ReadRow(body.Span));
+                        result.Add(WireMessages.ReadRow(body.Span));
                         break;
                     case (byte)'C':
-                        result.Tag = ReadString(body.Span, out _);
+                        result.Tag = WireMessages.ReadString(body.Span, out _);
                         break;
                     case (byte)'E':
-                        result.Error = ReadError(body.Span);
+                        result.Error = WireMessages.ReadError(body.Span);
                         if (result.Error.Severity is not "ERROR")
                         {
                             throw new IOException($"the server ended the connection: {result.Error.Message}", result.Error);
@@ -239,100 +239,6 @@ internal sealed class WireConnection : IAsyncDisposable
         }
 
         return ValueTask.CompletedTask;
-    }
-
-    private static void WriteMessage(ArrayBufferWriter<byte> writer, byte type, ReadOnlySpan<byte> body)
-    {
-        var span = writer.GetSpan(5 + body.Length);
-        span[0] = type;
-        BinaryPrimitives.WriteInt32BigEndian(span[1..], 4 + body.Length);
-        body.CopyTo(span[5..]);
-        writer.Advance(5 + body.Length);
-    }
-
-    private static string[] ReadColumns(ReadOnlySpan<byte> body)
-    {
-        var names = new string[BinaryPrimitives.ReadInt16BigEndian(body)];
-        body = body[2..];
-        for (var i = 0; i < names.Length; i++)
-        {
-            names[i] = ReadString(body, out var used);
-            // Table, column, type, size, modifier and format follow the name.
-            body = body[(used + 18)..];
-        }
-
-        return names;
-    }
-
-    private static string?[] ReadRow(ReadOnlySpan<byte> body)
-    {
-        var cells = new string?[BinaryPrimitives.ReadInt16BigEndian(body)];
-        body = body[2..];
-        for (var i = 0; i < cells.Length; i++)
-        {
-            var length = BinaryPrimitives.ReadInt32BigEndian(body);
-            body = body[4..];
-            if (length >= 0)
-            {
-                cells[i] = Encoding.UTF8.GetString(body[..length]);
-                body = body[length..];
-            }
-        }
-
-        return cells;
-    }
-
-    private static ServerErrorException ReadError(ReadOnlySpan<byte> body)
-    {
-        string severity = "ERROR", sqlState = "", text = "";
-        var plainSeverity = false;
-        while (body.Length > 1 && body[0] != 0)
-        {
-            var field = body[0];
-            var value = ReadString(body[1..], out var used);
-            body = body[(1 + used)..];
-            switch (field)
-            {
-                case (byte)'V':
-                    (severity, plainSeverity) = (value, true);
-                    break;
-                case (byte)'S' when !plainSeverity:
-                    severity = value;
-                    break;
-                case (byte)'C':
-                    sqlState = value;
-                    break;
-                case (byte)'M':
-                    text = value;
-                    break;
-                default:
-                    break;
-            }
-        }
-
-        return new ServerErrorException(severity, sqlState, text);
-    }
-
-    private static string ReadString(ReadOnlySpan<byte> body, out int used)
-    {
-        var length = body.IndexOf((byte)0);
-        if (length < 0)
-        {
-            throw new FormatException("a string of the server's message has no end");
-        }
-
-        used = length + 1;
-        return Encoding.UTF8.GetString(body[..length]);
-    }
-
-    private static byte[] Md5Password(string user, string password, ReadOnlySpan<byte> salt)
-    {
-        // The protocol's own scheme; nothing of ours relies on MD5.
-#pragma warning disable CA5351
-        var inner = Encoding.ASCII.GetBytes(Convert.ToHexStringLower(MD5.HashData(Encoding.UTF8.GetBytes(password + user))));
-        var outer = Convert.ToHexStringLower(MD5.HashData([.. inner, .. salt]));
-#pragma warning restore CA5351
-        return Encoding.ASCII.GetBytes("md5" + outer + '\0');
     }
 
     /// <summary>Asks for TLS, and goes on under it when the server agrees.</summary>
@@ -393,7 +299,7 @@ internal sealed class WireConnection : IAsyncDisposable
                 case (byte)'Z':
                     return;
                 case (byte)'E':
-                    throw ReadError(body.Span);
+                    throw WireMessages.ReadError(body.Span);
                 case (byte)'R':
                     var method = BinaryPrimitives.ReadInt32BigEndian(body.Span);
                     byte[]? reply = null;
@@ -410,11 +316,11 @@ internal sealed class WireConnection : IAsyncDisposable
                             reply = Encoding.UTF8.GetBytes(password + '\0');
                             break;
                         case 5:
-                            reply = Md5Password(user, password, body.Span.Slice(4, 4));
+                            reply = WireMessages.Md5Password(user, password, body.Span.Slice(4, 4));
                             break;
                         case 10:
                             scram = new ScramExchange(password);
-                            reply = FirstSaslResponse(body.Span[4..], scram);
+                            reply = WireMessages.FirstSaslResponse(body.Span[4..], scram);
                             break;
                         case 11 when scram is not null:
                             reply = Encoding.UTF8.GetBytes(scram.ClientFinal(Encoding.UTF8.GetString(body.Span[4..])));
@@ -434,7 +340,7 @@ internal sealed class WireConnection : IAsyncDisposable
                     if (reply is not null)
                     {
                         var message = new ArrayBufferWriter<byte>();
-                        WriteMessage(message, (byte)'p', reply);
+                        WireMessages.WriteMessage(message, (byte)'p', reply);
                         await FlushAsync(message.WrittenMemory, cancellationToken).ConfigureAwait(false);
                     }
 
@@ -446,31 +352,14 @@ internal sealed class WireConnection : IAsyncDisposable
         }
     }
 
-    private static byte[] FirstSaslResponse(ReadOnlySpan<byte> mechanisms, ScramExchange scram)
-    {
-        var offered = Encoding.UTF8.GetString(mechanisms).Split('\0', StringSplitOptions.RemoveEmptyEntries);
-        if (!offered.Contains(ScramExchange.Mechanism, StringComparer.Ordinal))
-        {
-            throw new FormatException($"the server offers {string.Join(", ", offered)}, none of which is supported");
-        }
-
-        var first = Encoding.UTF8.GetBytes(scram.ClientFirst());
-        var reply = new ArrayBufferWriter<byte>();
-        reply.Write(Encoding.UTF8.GetBytes(ScramExchange.Mechanism + '\0'));
-        BinaryPrimitives.WriteInt32BigEndian(reply.GetSpan(4), first.Length);
-        reply.Advance(4);
-        reply.Write(first);
-        return reply.WrittenSpan.ToArray();
-    }
-
     /// <summary>Messages that may come at any time, and those that say nothing we need.</summary>
     private void ReadAside(byte type, ReadOnlySpan<byte> body)
     {
         switch (type)
         {
             case (byte)'S':
-                var name = ReadString(body, out var used);
-                _parameters[name] = ReadString(body[used..], out _);
+                var name = WireMessages.ReadString(body, out var used);
+                _parameters[name] = WireMessages.ReadString(body[used..], out _);
                 break;
             case (byte)'K' or (byte)'N' or (byte)'A' or (byte)'I':
                 break;

@@ -6,6 +6,7 @@ namespace PgCluster.Engine.Pooling;
 /// Holds the pauses of one pooler as leases. Each ends by itself: at its expiry, measured from the receipt of its request; when it could not be
 /// reached; when its caller went away while it was being reached; when this process ends. Whatever ends it, the resume is
 /// tried until it works, for as long as the process lives: nobody may be left waiting.
+/// One long file on purpose: every way into and out of a pause changes the same hold under the same lock, and can only be checked against the others.
 /// </summary>
 /// <param name="pooler">The pooler's name, for leases and messages.</param>
 /// <param name="console">Its console; the caller disposes it, after this keeper.</param>
