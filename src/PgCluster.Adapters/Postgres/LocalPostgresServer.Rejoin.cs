@@ -10,8 +10,8 @@ namespace PgCluster.Adapters.Postgres;
 /// <content>What a node needs to come back as a standby, and to be taken off its upstream.</content>
 public sealed partial class LocalPostgresServer
 {
-    /// <summary>primary_conninfo of a standby while it is sealed.</summary>
-    internal const string SealedConnectionFile = "pgcluster.primary_conninfo";
+    /// <summary>primary_conninfo of a standby while it is detached.</summary>
+    internal const string DetachedConnectionFile = "pgcluster.primary_conninfo";
 
     private static readonly TimeSpan StreamingPoll = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan BetweenLooksAtDisks = TimeSpan.FromSeconds(10);
@@ -22,7 +22,7 @@ public sealed partial class LocalPostgresServer
     public async Task<DetachedStandby> DetachFromUpstreamAsync(TimeSpan replayBudget, CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
-        var postmaster = FindPostmaster() ?? throw Unavailable("cannot be sealed: it does not run");
+        var postmaster = FindPostmaster() ?? throw Unavailable("cannot be detached from its upstream: it does not run");
         try
         {
             var connection = await _sql.OpenAsync(cancellationToken).ConfigureAwait(false);
@@ -31,14 +31,14 @@ public sealed partial class LocalPostgresServer
                 var look = await StandbySnapshot.TakeAsync(connection, cancellationToken).ConfigureAwait(false);
                 if (look.StartupPid == 0)
                 {
-                    throw Unavailable("cannot be sealed: it is no standby");
+                    throw Unavailable("cannot be detached from its upstream: it is no standby");
                 }
 
                 var autoConf = InData(PostgresAutoConf.FileName);
                 await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
                 try
                 {
-                    EditAutoConf(autoConf, conf => Seal(conf, look), sync: false);
+                    EditAutoConf(autoConf, conf => Detach(conf, look), sync: false);
                 }
                 finally
                 {
@@ -49,7 +49,7 @@ public sealed partial class LocalPostgresServer
                 var synced = Task.Run(() => DurableFile.Sync(autoConf), CancellationToken.None);
                 postmaster.Signal(UnixSignal.Hangup);
                 var standby = await UpstreamDetachment.WaitAsync(connection, look, replayBudget, _time, cancellationToken).ConfigureAwait(false)
-                    ?? throw Unavailable("could not be sealed: it stopped being a standby");
+                    ?? throw Unavailable("could not be detached from its upstream: it stopped being a standby");
                 if (await PostgresConnection.ScalarAsync(connection, $"SELECT ({UnreplayedWal.Sql})::text", cancellationToken).ConfigureAwait(false) is { } facts)
                 {
                     using var document = JsonDocument.Parse(facts);
@@ -57,14 +57,14 @@ public sealed partial class LocalPostgresServer
                 }
 
                 await synced.ConfigureAwait(false);
-                PostgresLog.Sealed(
+                PostgresLog.Detached(
                     _logger, _options.NodeName, standby.Timeline, standby.ReceivedLsn.ToString(), standby.ReplayedLsn.ToString(), ElapsedMs(began));
                 return standby;
             }
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or IOException)
         {
-            throw Unavailable("could not be sealed", e);
+            throw Unavailable("could not be detached from its upstream", e);
         }
     }
 
@@ -128,7 +128,7 @@ public sealed partial class LocalPostgresServer
                 _options.DataDirectory, FindBinDirectory(), FindConfigFile(), link, Tools(), Owner, _time);
             var changed = await ReachAsync(upstream, () => rewind.RunAsync(cancellationToken)).ConfigureAwait(false);
             EditAutoConf_NeedsGate(conf => SetUpstream(conf, upstream));
-            DurableFile.Delete(InData(SealedConnectionFile));
+            DurableFile.Delete(InData(DetachedConnectionFile));
             DurableFile.Write(InData(StandbySignal), "", PrivateFile, Owner);
             var kept = rewind.Finish(keepCopy);
             PostgresLog.Rewound(_logger, _options.NodeName, upstream.Name, changed, kept ?? "", ElapsedMs(began));
@@ -161,7 +161,7 @@ public sealed partial class LocalPostgresServer
             EditAutoConf(
                 Path.Combine(clone, PostgresAutoConf.FileName),
                 conf => SetUpstream(conf, upstream) | (listens is not null && SetOwnAddress(conf, listens, upstream)));
-            DurableFile.Delete(Path.Combine(clone, SealedConnectionFile));
+            DurableFile.Delete(Path.Combine(clone, DetachedConnectionFile));
             DurableFile.Write(Path.Combine(clone, StandbySignal), "", PrivateFile, Owner);
             kept = backup.Swap(keepOld);
         }
@@ -207,13 +207,13 @@ public sealed partial class LocalPostgresServer
     }
 
     /// <summary>Empties primary_conninfo, but keeps what stood there: only an operator knows its sslmode and the like.</summary>
-    private bool Seal(PostgresAutoConf conf, StandbySnapshot look)
+    private bool Detach(PostgresAutoConf conf, StandbySnapshot look)
     {
         var text = conf.Get("primary_conninfo") ?? look.ConnectionInfo;
         if (text.Length > 0)
         {
             // Written first: after a crash in between, what stands in the configuration counts.
-            DurableFile.Replace(InData(SealedConnectionFile), text, PrivateFile, Owner, flush: true);
+            DurableFile.Replace(InData(DetachedConnectionFile), text, PrivateFile, Owner, flush: true);
         }
 
         return conf.Set("primary_conninfo", "");
@@ -231,7 +231,7 @@ public sealed partial class LocalPostgresServer
 
     private string? ExistingConnectionInfo(PostgresAutoConf conf) =>
         conf.Get("primary_conninfo") is { Length: > 0 } text ? text
-        : File.Exists(InData(SealedConnectionFile)) ? File.ReadAllText(InData(SealedConnectionFile))
+        : File.Exists(InData(DetachedConnectionFile)) ? File.ReadAllText(InData(DetachedConnectionFile))
         : null;
 
     private async Task<PostgresAutoConf> ReadAutoConfAsync(CancellationToken cancellationToken)

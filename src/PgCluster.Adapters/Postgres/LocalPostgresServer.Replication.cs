@@ -116,7 +116,7 @@ public sealed partial class LocalPostgresServer
             }
 
             var changed = EditAutoConf_NeedsGate(conf => SetUpstream(conf, upstream, inForce));
-            DurableFile.Delete(InData(SealedConnectionFile));
+            DurableFile.Delete(InData(DetachedConnectionFile));
             if (running is { } standby)
             {
                 if (changed)

@@ -27,7 +27,7 @@ internal static partial class PostgresLog
     internal static partial void Reconnecting(ILogger logger, string node, Exception exception);
 
     [LoggerMessage(3007, LogLevel.Information, "PostgreSQL of {Node} is off its upstream after {ElapsedMs} ms: timeline {Timeline}, received {Received}, replayed {Replayed}")]
-    internal static partial void Sealed(ILogger logger, string node, int timeline, string received, string replayed, long elapsedMs);
+    internal static partial void Detached(ILogger logger, string node, int timeline, string received, string replayed, long elapsedMs);
 
     [LoggerMessage(3008, LogLevel.Information, "PostgreSQL of {Node} rewound to {Upstream} after {ElapsedMs} ms, anything taken back {Changed}, kept in '{Kept}'")]
     internal static partial void Rewound(ILogger logger, string node, string upstream, bool changed, string kept, long elapsedMs);

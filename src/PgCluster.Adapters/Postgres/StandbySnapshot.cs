@@ -3,7 +3,7 @@ using Npgsql;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>What a seal watches of a standby.</summary>
+/// <summary>What a detachment watches of a standby.</summary>
 /// <param name="ConnectionInfo">primary_conninfo as the session sees it.</param>
 /// <param name="StartupPid">The process that replays; 0 when there is none: it is no standby.</param>
 /// <param name="StartupWaitsFor">What that process waits for, as pg_stat_activity has it; empty when it does not wait.</param>

@@ -43,16 +43,16 @@ internal sealed class UpstreamDetachment
             return null;
         }
 
-        var seal = new UpstreamDetachment(connection, time, startup, first, sleep);
-        if (!await seal.WaitUntilReadAgainAsync(cancellationToken).ConfigureAwait(false)
-            || !await seal.WaitUntilNothingIsReceivedAsync(cancellationToken).ConfigureAwait(false)
-            || !await seal.WaitForReplayAsync(replayBudget, cancellationToken).ConfigureAwait(false))
+        var detachment = new UpstreamDetachment(connection, time, startup, first, sleep);
+        if (!await detachment.WaitUntilReadAgainAsync(cancellationToken).ConfigureAwait(false)
+            || !await detachment.WaitUntilNothingIsReceivedAsync(cancellationToken).ConfigureAwait(false)
+            || !await detachment.WaitForReplayAsync(replayBudget, cancellationToken).ConfigureAwait(false))
         {
             return null;
         }
 
         var timeline = await StandbySnapshot.ReadTimelineAsync(connection, cancellationToken).ConfigureAwait(false);
-        return new DetachedStandby(Math.Max(timeline, first.ReceiverTimeline), seal._look.Received, seal._look.Replayed);
+        return new DetachedStandby(Math.Max(timeline, first.ReceiverTimeline), detachment._look.Received, detachment._look.Replayed);
     }
 
     /// <summary>
@@ -130,7 +130,7 @@ internal sealed class UpstreamDetachment
                 return false;
             }
 
-            // Asked for before the seal and started only now, while replay is paused.
+            // Asked for before the detachment and started only now, while replay is paused.
             EndReceiver();
         }
 

@@ -20,7 +20,7 @@ public static class CrashRule
     /// <param name="policy">The synchronous policy on record.</param>
     /// <param name="last">The server as it was last seen serving; null when this agent has not seen that.</param>
     /// <param name="restarts">How long ago this agent started it in place after a crash, each time.</param>
-    public static bool HandsOver(ClusterConfig config, NodeConfig self, SynchronousPolicyRecord? policy, PostgresStatus? last, IEnumerable<TimeSpan> restarts)
+    public static bool ReleasesLeadership(ClusterConfig config, NodeConfig self, SynchronousPolicyRecord? policy, PostgresStatus? last, IEnumerable<TimeSpan> restarts)
     {
         ArgumentNullException.ThrowIfNull(config);
         var synchronous = last is null

@@ -11,8 +11,8 @@ namespace PgCluster.Engine.Leadership;
 public sealed partial class LeaderLease(
     string node, LeaderTiming timing, IClusterStore store, ILeaderGuard guard, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
-    // Beats that may be on their way at once: one that the store has not answered must not hold up the next.
-    private const int MostBeats = 4;
+    // Heartbeats that may be on their way at once: one that the store has not answered must not hold up the next.
+    private const int MostHeartbeats = 4;
 
     private readonly string _node = node;
     private Hold? _hold;
@@ -89,7 +89,7 @@ public sealed partial class LeaderLease(
                 [
                     new StoreOperation.Put(StoreKeys.Leader, hold.Record.ToJson(), lease),
                     new StoreOperation.Put(StoreKeys.LastLeader, hold.Said.ToJson()),
-                    new StoreOperation.Put(StoreKeys.LeaderHeartbeat, BeatOf(hold)),
+                    new StoreOperation.Put(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold)),
                     .. operations,
                 ],
                 cancellationToken).ConfigureAwait(false);
@@ -140,7 +140,7 @@ public sealed partial class LeaderLease(
             return false;
         }
 
-        // Before the target can take over, which ends the beats of this term.
+        // Before the target can take over, which ends the heartbeats of this term.
         hold.Yields |= operationId is not null;
         var record = hold.Record with { YieldsTo = operationId };
         var commit = await store.CommitAsync(
@@ -222,7 +222,7 @@ public sealed partial class LeaderLease(
     }
 
     /// <summary>
-    /// For this node's next agent, which is in another process and takes the leadership up when it has begun its work: from here on it is no loss that another term beats. <see cref="UntilRelievedAsync"/> says when.
+    /// For this node's next agent, which is in another process and takes the leadership up when it has begun its work: from here on it is no loss that another term sends heartbeats. <see cref="UntilRelievedAsync"/> says when.
     /// </summary>
     public void AwaitRelief()
     {
@@ -232,10 +232,10 @@ public sealed partial class LeaderLease(
         }
     }
 
-    /// <summary>True when this node does not lead, or the store still writes its beats: without the store the next agent could not take the leadership up.</summary>
-    public bool CanBeRelieved => _hold is not { IsReplaced: false } hold || time.GetElapsedTime(hold.BeatAt) < timing.TimeToLive / 2;
+    /// <summary>True when this node does not lead, or the store still writes its heartbeats: without the store the next agent could not take the leadership up.</summary>
+    public bool CanBeRelieved => _hold is not { IsReplaced: false } hold || time.GetElapsedTime(hold.HeartbeatAt) < timing.TimeToLive / 2;
 
-    /// <summary>Renews until another term beats; at most for the length of a lease with a store that answers, after which whoever was to come has not.</summary>
+    /// <summary>Renews until another term sends heartbeats; at most for the length of a lease with a store that answers, after which whoever was to come has not.</summary>
     public async Task UntilRelievedAsync()
     {
         var began = time.GetTimestamp();
@@ -246,7 +246,7 @@ public sealed partial class LeaderLease(
                 began = time.GetTimestamp();
             }
 
-            await Task.Delay(timing.BeatInterval / 10, time).ConfigureAwait(false);
+            await Task.Delay(timing.HeartbeatInterval / 10, time).ConfigureAwait(false);
         }
     }
 
@@ -262,7 +262,7 @@ public sealed partial class LeaderLease(
 
     private bool IsInTime(Hold hold) => time.GetElapsedTime(hold.ProvenAt) < LimitOf(hold);
 
-    private string BeatOf(Hold hold) => new LeaderHeartbeat(hold.Record.Term, timing.TimeToLive.TotalSeconds).ToJson();
+    private string HeartbeatOf(Hold hold) => new LeaderHeartbeat(hold.Record.Term, timing.TimeToLive.TotalSeconds).ToJson();
 
     private TimeSpan LimitOf(Hold hold) => hold.IsGuarded ? timing.StopAfter : timing.TimeToLive;
 
@@ -274,8 +274,8 @@ public sealed partial class LeaderLease(
         try
         {
             var asking = Task.CompletedTask;
-            var beats = new List<Task>();
-            var beatenAt = hold.BeatAt;
+            var heartbeats = new List<Task>();
+            var heartbeatAt = hold.HeartbeatAt;
             while (true)
             {
                 var provenAt = hold.ProvenAt;
@@ -314,11 +314,11 @@ public sealed partial class LeaderLease(
                     asking = AskAsync(hold, left);
                 }
 
-                beats.RemoveAll(b => b.IsCompleted);
-                if (!hold.IsReplaced && beats.Count < MostBeats && time.GetElapsedTime(beatenAt) >= timing.BeatInterval)
+                heartbeats.RemoveAll(b => b.IsCompleted);
+                if (!hold.IsReplaced && heartbeats.Count < MostHeartbeats && time.GetElapsedTime(heartbeatAt) >= timing.HeartbeatInterval)
                 {
-                    beatenAt = time.GetTimestamp();
-                    beats.Add(BeatAsync(hold, beatenAt));
+                    heartbeatAt = time.GetTimestamp();
+                    heartbeats.Add(SendHeartbeatAsync(hold, heartbeatAt));
                 }
 
                 var isRenewed = provenAt != armedFor;
@@ -333,7 +333,7 @@ public sealed partial class LeaderLease(
 
                 if (isRenewed && hold.IsGuarded && ensuring.IsCompleted)
                 {
-                    // Not waited for: a guard may take longer to start than this lease lasts without a beat.
+                    // Not waited for: a guard may take longer to start than this lease lasts without a heartbeat.
                     ensuring = guard.EnsureAsync(hold.Token);
                 }
 
@@ -354,16 +354,16 @@ public sealed partial class LeaderLease(
         }
     }
 
-    private async Task BeatAsync(Hold hold, long sentAt)
+    private async Task SendHeartbeatAsync(Hold hold, long sentAt)
     {
         try
         {
             var commit = await store.CommitAsync(
-                [new StoreCondition.ValueIs(StoreKeys.LeaderHeartbeat, BeatOf(hold))], [new StoreOperation.Put(StoreKeys.LeaderHeartbeat, BeatOf(hold))], hold.Token).ConfigureAwait(false);
+                [new StoreCondition.ValueIs(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold))], [new StoreOperation.Put(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold))], hold.Token).ConfigureAwait(false);
             hold.IsStoreFull = false;
             if (commit.Succeeded)
             {
-                hold.Beat(sentAt);
+                hold.HeartbeatWritten(sentAt);
             }
             else
             {
@@ -417,7 +417,7 @@ public sealed partial class LeaderLease(
     {
         private readonly CancellationTokenSource _ended = new();
         private readonly Lock _beating = new();
-        private long _beatAt = lease.RenewedAt;
+        private long _heartbeatAt = lease.RenewedAt;
         private volatile bool _isStoreFull;
         private volatile bool _isReplaced;
         private volatile bool _yields;
@@ -442,8 +442,8 @@ public sealed partial class LeaderLease(
         /// <summary>Timestamp from which the others' latest promise counts; before any other when they gave none.</summary>
         public long VouchedAt { get; set; } = long.MinValue;
 
-        /// <summary>When the latest beat was sent that the store has written; the take was the first, and the lease is older than that.</summary>
-        public long BeatAt => Volatile.Read(ref _beatAt);
+        /// <summary>When the latest heartbeat was sent that the store has written; the take was the first, and the lease is older than that.</summary>
+        public long HeartbeatAt => Volatile.Read(ref _heartbeatAt);
 
         /// <summary>True while the store answers that it takes no more writes.</summary>
         public bool IsStoreFull
@@ -452,7 +452,7 @@ public sealed partial class LeaderLease(
             set => _isStoreFull = value;
         }
 
-        /// <summary>True once the store has said that another term beats.</summary>
+        /// <summary>True once the store has said that another term sends heartbeats.</summary>
         public bool IsReplaced
         {
             get => _isReplaced;
@@ -467,21 +467,21 @@ public sealed partial class LeaderLease(
         }
 
         /// <summary>
-        /// Timestamp from which it is known for the length of a lease that nobody else leads: the store ends the lease by its renewals, and the other nodes count from the beats.
+        /// Timestamp from which it is known for the length of a lease that nobody else leads: the store ends the lease by its renewals, and the other nodes count from the heartbeats.
         /// </summary>
-        public long ProvenAt => Math.Max(IsReplaced && Yields ? Lease.RenewedAt : Math.Min(Lease.RenewedAt, BeatAt), VouchedAt);
+        public long ProvenAt => Math.Max(IsReplaced && Yields ? Lease.RenewedAt : Math.Min(Lease.RenewedAt, HeartbeatAt), VouchedAt);
 
         /// <summary>When it was taken.</summary>
         public long Since { get; set; }
 
         public Task Keeper { get; set; } = Task.CompletedTask;
 
-        /// <summary>The store has written a beat; answers may come in any order.</summary>
-        public void Beat(long sentAt)
+        /// <summary>The store has written a heartbeat; answers may come in any order.</summary>
+        public void HeartbeatWritten(long sentAt)
         {
             lock (_beating)
             {
-                Volatile.Write(ref _beatAt, Math.Max(_beatAt, sentAt));
+                Volatile.Write(ref _heartbeatAt, Math.Max(_heartbeatAt, sentAt));
             }
         }
 

@@ -26,7 +26,7 @@ public sealed record LeaderRecord(string Node, int Timeline, string Term, string
 /// Value of <c>/leader-beat</c>, which a leader writes again and again in its term: whoever sees no new one for the length of the lease knows that the leader has stopped, whatever the store's own
 /// clock says of the lease. The store starts every lease anew when its leader changes, as it does when it was on the host that was lost.
 /// </summary>
-/// <param name="Term">The term that beats.</param>
+/// <param name="Term">The term that sends it.</param>
 /// <param name="TtlSeconds">Length of the leader's lease in seconds, as the leader has it.</param>
 public sealed record LeaderHeartbeat(string Term, double TtlSeconds)
 {

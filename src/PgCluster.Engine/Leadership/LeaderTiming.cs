@@ -20,8 +20,8 @@ public sealed record LeaderTiming(TimeSpan TimeToLive)
     /// <summary>What a polite stop is given before the server is killed: a tenth of the lease, at least 300 ms.</summary>
     public TimeSpan StopBudget => Longer(TimeToLive / 10, Least);
 
-    /// <summary>Time between two beats of a leader.</summary>
-    public TimeSpan BeatInterval => TimeToLive / 6;
+    /// <summary>Time between two heartbeats of a leader.</summary>
+    public TimeSpan HeartbeatInterval => TimeToLive / 6;
 
     /// <summary>From then on others suspect a leader that they have not heard of: three fifths of the lease.</summary>
     public TimeSpan SuspectAfter => TimeToLive * 3 / 5;

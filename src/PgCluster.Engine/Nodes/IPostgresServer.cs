@@ -74,10 +74,10 @@ public interface IPostgresServer : IAsyncDisposable
 
     /// <summary>
     /// Takes a running standby off its upstream and returns when it is certain that it receives, and so acknowledges, nothing more: primary_conninfo is
-    /// emptied, what stood there is kept for <see cref="FollowAsync"/>, which alone brings it back. Success when it is sealed already.
+    /// emptied, what stood there is kept for <see cref="FollowAsync"/>, which alone brings it back. Success when it is detached already.
     /// </summary>
     /// <param name="replayBudget">How long to wait for the replay of what was received; not reaching its end is no error.</param>
-    /// <param name="cancellationToken">Ends the wait for the seal; the standby may or may not be sealed then.</param>
+    /// <param name="cancellationToken">Ends the wait for the detachment; the standby may or may not be detached then.</param>
     Task<DetachedStandby> DetachFromUpstreamAsync(TimeSpan replayBudget, CancellationToken cancellationToken);
 
     /// <summary>

@@ -16,26 +16,26 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
 
     private readonly NodeContext _node;
     private readonly NodeLeader _leader;
-    private readonly NodePromotion _takeover;
+    private readonly NodePromotion _promotion;
     private readonly NodeFailsafe _failsafe;
     private readonly NodeRejoin _rejoin;
     private readonly RoleLoop _roles;
     private readonly CancellationToken _stopping;
-    private Task _deadman = Task.CompletedTask;
+    private Task _returnTimer = Task.CompletedTask;
 
     internal NodeCommands(
-        NodeContext node, NodeLeader leader, NodePromotion takeover, NodeFailsafe failsafe, NodeRejoin rejoin, RoleLoop roles, CancellationToken stopping)
-        : base(node) => (_node, _leader, _takeover, _failsafe, _rejoin, _roles, _stopping) = (node, leader, takeover, failsafe, rejoin, roles, stopping);
+        NodeContext node, NodeLeader leader, NodePromotion promotion, NodeFailsafe failsafe, NodeRejoin rejoin, RoleLoop roles, CancellationToken stopping)
+        : base(node) => (_node, _leader, _promotion, _failsafe, _rejoin, _roles, _stopping) = (node, leader, promotion, failsafe, rejoin, roles, stopping);
 
     /// <summary>What still watches over a server that an operation stopped.</summary>
-    internal Task Deadman => _deadman;
+    internal Task ReturnTimer => _returnTimer;
 
     /// <summary>Until no operation has this server stopped: one that has, and is forgotten, is settled first. Whatever has been settled since is not waited for.</summary>
     internal async Task UntilSettledAsync()
     {
-        while (_node.Intent.StoppedFor is not null && !_deadman.IsCompleted)
+        while (_node.Intent.StoppedFor is not null && !_returnTimer.IsCompleted)
         {
-            await Task.WhenAny(_deadman, Task.Delay(BetweenLooks, _node.Time)).ConfigureAwait(false);
+            await Task.WhenAny(_returnTimer, Task.Delay(BetweenLooks, _node.Time)).ConfigureAwait(false);
         }
     }
 
@@ -61,11 +61,11 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         }
 
         NodeLog.Stopping(_node.Logger, operation.Id, target, expiry.TotalSeconds);
-        ArmDeadman(operation.Id, status.PostmasterPid, expiry);
+        ArmReturnTimer(operation.Id, status.PostmasterPid, expiry);
         var shutdown = await _node.Server.StopAsync(ShutdownMode.Fast, cancellationToken).ConfigureAwait(false);
 
         // The leadership stays with this node until the target takes it over: nobody else is to be elected meanwhile.
-        if (shutdown.Clean && !await _node.Seat.YieldAsync(operation.Id, cancellationToken).ConfigureAwait(false))
+        if (shutdown.Clean && !await _node.Lease.YieldAsync(operation.Id, cancellationToken).ConfigureAwait(false))
         {
             throw new PgClusterException(Reason.LockLost, $"{Name} does not lead any more") { Target = Name };
         }
@@ -84,7 +84,7 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
     }
 
     /// <inheritdoc/>
-    public Task<NodeReport> VoteAsync(CancellationToken cancellationToken) => _takeover.VoteAsync(cancellationToken);
+    public Task<NodeReport> VoteAsync(CancellationToken cancellationToken) => _promotion.VoteAsync(cancellationToken);
 
     /// <inheritdoc/>
     public Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken)
@@ -101,8 +101,8 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         // A look that the server did not answer in time says nothing of its timeline, and the leader's record would carry a wrong one.
         var before = _node.Status is { Role: NodeRole.Standby, State: NodeState.Running, Timeline: > 0 } seen ? seen : await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
         _node.RefuseUnlessOurs(before);
-        var decided = await _takeover.DecideForSelfAsync(operation, before, cancellationToken).ConfigureAwait(false);
-        return await _takeover.PromoteAndPublishAsync(decided, before).ConfigureAwait(false);
+        var decided = await _promotion.DecideForSelfAsync(operation, before, cancellationToken).ConfigureAwait(false);
+        return await _promotion.PromoteAndPublishAsync(decided, before).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
@@ -116,11 +116,11 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
             timeline = await TimelineOfAsync(operation, upstream, cancellationToken).ConfigureAwait(false);
 
             // Not with the caller's token: one that dies now must not leave a server behind that is a standby on disk and down. Until this is done
-            // the dead man's timer stays armed.
+            // the return timer stays armed.
             using var budget = new CancellationTokenSource(_node.Config.Failover.FollowTimeout, _node.Time);
             await _node.Server.FollowAsync(await WithSlotAsync(upstream, budget.Token).ConfigureAwait(false), budget.Token).ConfigureAwait(false);
             _node.Intend(i => i.Settle());
-            await _node.Seat.ReleaseAsync($"it follows {upstream.Name}", cancellationToken).ConfigureAwait(false);
+            await _node.Lease.ReleaseAsync($"it follows {upstream.Name}", cancellationToken).ConfigureAwait(false);
         }
 
         await UntilStreamingAsync(upstream, timeline, cancellationToken).ConfigureAwait(false);
@@ -240,7 +240,7 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
         var status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
         var isPrimary = status.Role == NodeRole.Primary;
-        if (status.State is not (NodeState.Running or NodeState.NotStreaming) || (isPrimary && !_node.Seat.IsHeld))
+        if (status.State is not (NodeState.Running or NodeState.NotStreaming) || (isPrimary && !_node.Lease.IsHeld))
         {
             throw new PgClusterException(Reason.PlanStale, $"{Name} is {status.Role} and {status.State}{(isPrimary ? ", and does not lead" : "")}: {status.Evidence}") { Target = Name };
         }
@@ -266,10 +266,10 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         return _roles.AdjustAsync(request, cancellationToken);
     }
 
-    internal void ArmDeadman(string operationId, int? postmaster, TimeSpan expiry)
+    internal void ArmReturnTimer(string operationId, int? postmaster, TimeSpan expiry)
     {
         _node.Intend(i => i.StopFor(operationId, postmaster));
-        _deadman = Task.Run(() => ReturnAfterAsync(operationId, expiry, _stopping), CancellationToken.None);
+        _returnTimer = Task.Run(() => ReturnAfterAsync(operationId, expiry, _stopping), CancellationToken.None);
     }
 
     /// <summary>Brings the server back when the operation that stopped it was forgotten. Carries the operation's id: a later one is none of its business.</summary>
@@ -363,17 +363,17 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         if (action == NodeAction.Start)
         {
             // It still leads, or does so again; and says that it does not yield any more, so that the operation's target cannot take over.
-            if (!(_node.Seat.IsHeld && await _node.Seat.YieldAsync(null, cancellationToken).ConfigureAwait(false)) && !await _leader.LeadAsync(status, cancellationToken).ConfigureAwait(false))
+            if (!(_node.Lease.IsHeld && await _node.Lease.YieldAsync(null, cancellationToken).ConfigureAwait(false)) && !await _leader.LeadAsync(status, cancellationToken).ConfigureAwait(false))
             {
                 throw new PgClusterException(Reason.PlanStale, $"operation {operationId} was abandoned, but {Name} does not lead any more") { Target = Name };
             }
 
-            await _node.Server.StartAsync(_node.Seat.Token).ConfigureAwait(false);
+            await _node.Server.StartAsync(_node.Lease.Token).ConfigureAwait(false);
         }
         else
         {
             await _node.Server.FollowAsync(await WithSlotAsync(_node.UpstreamOf(decision.Target), cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
-            await _node.Seat.ReleaseAsync($"it follows {decision.Target}", cancellationToken).ConfigureAwait(false);
+            await _node.Lease.ReleaseAsync($"it follows {decision.Target}", cancellationToken).ConfigureAwait(false);
         }
 
         _node.Intend(i => i.Settle());

@@ -30,7 +30,7 @@ internal sealed class NodeContext : AgentContext
         Contacts = new PoolerConnections(store, peers, Config, time);
         History = new NodeHistory(self.Name, Config.Name, store, time);
         Silence = new LeaderSilence(time);
-        Seat = new LeaderLease(self.Name, new LeaderTiming(Config.Leader.Ttl), store, guard, time, logger) { Enforced = CrashRule.AnotherMayTakeOver(Config, self) };
+        Lease = new LeaderLease(self.Name, new LeaderTiming(Config.Leader.Ttl), store, guard, time, logger) { Enforced = CrashRule.AnotherMayTakeOver(Config, self) };
     }
 
     public IClusterPeers Peers { get; }
@@ -40,7 +40,7 @@ internal sealed class NodeContext : AgentContext
 
     public NodeGuard Guard { get; }
 
-    public LeaderLease Seat { get; }
+    public LeaderLease Lease { get; }
 
     /// <summary>What this agent has decided by itself.</summary>
     public NodeHistory History { get; }
@@ -74,7 +74,7 @@ internal sealed class NodeContext : AgentContext
     /// <summary>Makes one move, atomically: a lost lease stops the server without waiting for the gate.</summary>
     public void Intend(Func<ServerIntent, ServerIntent> move) => ImmutableInterlocked.Update(ref _intent, move);
 
-    public override void LogFailure(PgClusterException error) => NodeLog.TurnFailed(Logger, error.Reason, error.Message);
+    public override void LogFailure(PgClusterException error) => NodeLog.RoundFailed(Logger, error.Reason, error.Message);
 
     public override void LogDefect(Exception error) => NodeLog.Defect(Logger, error);
 

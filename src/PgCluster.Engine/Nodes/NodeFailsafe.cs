@@ -22,7 +22,7 @@ internal sealed class NodeFailsafe
     {
         _node = node;
         GoOn();
-        node.Seat.AskOthers = AskAsync;
+        node.Lease.AskOthers = AskAsync;
     }
 
     /// <summary>True while this node has promised a leader to let nobody else lead.</summary>

@@ -34,7 +34,7 @@ internal sealed class NodeLeader
     {
         _node = node;
         _synchronous = synchronous;
-        node.Seat.OnLost = (term, why) =>
+        node.Lease.OnLost = (term, why) =>
         {
             // Where only the store cannot be reached, clients still come here.
             BeginPause(term);
@@ -62,7 +62,7 @@ internal sealed class NodeLeader
 
         // pg_control of a server that crashed may still be on the timeline before its last promotion.
         var timeline = ballot.LastLeader is { } last && last.Node == _node.Self.Name ? Math.Max(last.Timeline, status.Timeline) : status.Timeline;
-        return await _node.Seat.TakeAsync(
+        return await _node.Lease.TakeAsync(
             ballot.State[StoreKeys.Leader], timeline, status.Lsn, ballot.Unchanged,
             [.. Identify(ballot.State.Cluster, status), .. policy is null ? (IReadOnlyList<StoreOperation>)[] : [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())]],
             cancellationToken).ConfigureAwait(false);
@@ -76,7 +76,7 @@ internal sealed class NodeLeader
     /// <summary>This node leads and its server is gone: somebody else takes over at once, or the server comes back in place. Clients wait meanwhile.</summary>
     public async Task RecoverAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
-        if (!_node.Seat.IsHeld && !await LeadAsync(situation.Server, cancellationToken).ConfigureAwait(false))
+        if (!_node.Lease.IsHeld && !await LeadAsync(situation.Server, cancellationToken).ConfigureAwait(false))
         {
             return;
         }
@@ -84,9 +84,9 @@ internal sealed class NodeLeader
         var began = _node.History.Now;
         BeginPauseUnlessBegun();
         var policy = await _node.Store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false);
-        if (HandsOver(policy))
+        if (ReleasesLeadership(policy))
         {
-            await HandOverAsync(situation.Server, cancellationToken).ConfigureAwait(false);
+            await KillAndReleaseAsync(situation.Server, cancellationToken).ConfigureAwait(false);
             return;
         }
 
@@ -111,37 +111,37 @@ internal sealed class NodeLeader
     /// The same right after a crash, by what the look before it has found: clients wait, and the store has nothing new to say to a leader that holds its lease. False when it
     /// takes a look to decide; nothing has been done then.
     /// </summary>
-    public async Task<bool> HandOverAtOnceAsync(PostgresStatus status, CancellationToken cancellationToken)
+    public async Task<bool> ReleaseAtOnceAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
         var isClear = status is { Role: NodeRole.Primary, State: NodeState.Crashed } && _lastAsPrimary is not null && !_node.Intent.StoppedByAgent
-            && _node.Seat is { IsHeld: true, Enforced: true } && HandsOver(_lastPolicy);
+            && _node.Lease is { IsHeld: true, Enforced: true } && ReleasesLeadership(_lastPolicy);
         if (isClear)
         {
             BeginPauseUnlessBegun();
-            await HandOverAsync(status, cancellationToken).ConfigureAwait(false);
+            await KillAndReleaseAsync(status, cancellationToken).ConfigureAwait(false);
         }
 
         return isClear;
     }
 
-    private bool HandsOver(SynchronousPolicyRecord? policy) =>
-        CrashRule.HandsOver(_node.Config, _node.Self, policy, _lastAsPrimary, _restarts.Select(restart => _node.Time.GetElapsedTime(restart)));
+    private bool ReleasesLeadership(SynchronousPolicyRecord? policy) =>
+        CrashRule.ReleasesLeadership(_node.Config, _node.Self, policy, _lastAsPrimary, _restarts.Select(restart => _node.Time.GetElapsedTime(restart)));
 
     /// <summary>As a rule the end of the postmaster has been seen before the look that finds it gone, and the pause begun then.</summary>
     private void BeginPauseUnlessBegun()
     {
         if (_pause is null)
         {
-            BeginPause(_node.Seat.Term!);
+            BeginPause(_node.Lease.Term!);
         }
     }
 
-    private async Task HandOverAsync(PostgresStatus status, CancellationToken cancellationToken)
+    private async Task KillAndReleaseAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
         // Backends outlive their postmaster for a moment, and may commit in it.
         await _node.Server.KillAsync(cancellationToken).ConfigureAwait(false);
         _node.LeaderlessSince = _node.Time.GetTimestamp();
-        await _node.Seat.ReleaseAsync($"PostgreSQL ended: {status.Evidence}", cancellationToken).ConfigureAwait(false);
+        await _node.Lease.ReleaseAsync($"PostgreSQL ended: {status.Evidence}", cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -151,7 +151,7 @@ internal sealed class NodeLeader
     {
         NodeLog.StartingServer(_node.Logger, NodeRole.Primary);
         using var budget = new CancellationTokenSource(_node.Config.Failover.RestartTimeout, _node.Time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, budget.Token, _node.Seat.Token);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, budget.Token, _node.Lease.Token);
         try
         {
             await _node.Server.StartAsync(linked.Token).ConfigureAwait(false);
@@ -216,9 +216,9 @@ internal sealed class NodeLeader
         _node.History.Add(_node.History.Describe("step-down", $"{why}; PostgreSQL of {_node.Self.Name} was {how}", began) with { OldPrimary = _node.Self.Name });
         try
         {
-            if (term is null || _node.Seat.Term == term)
+            if (term is null || _node.Lease.Term == term)
             {
-                await _node.Seat.ReleaseAsync(why, CancellationToken.None).ConfigureAwait(false);
+                await _node.Lease.ReleaseAsync(why, CancellationToken.None).ConfigureAwait(false);
             }
         }
         catch (PgClusterException e)
@@ -258,7 +258,7 @@ internal sealed class NodeLeader
         var recorded = _lastPolicy = await _node.Store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false);
         var step = _synchronous.Look(status, recorded);
         StoreOperation[] operations = [.. step.Record is { } policy ? [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())] : Array.Empty<StoreOperation>(), .. Identify(_node.Cluster, status)];
-        if (!await _node.Seat.SayAsync(status.Timeline, status.Lsn, operations, cancellationToken).ConfigureAwait(false)
+        if (!await _node.Lease.SayAsync(status.Timeline, status.Lsn, operations, cancellationToken).ConfigureAwait(false)
             || await _synchronous.EnforceAsync(step, cancellationToken).ConfigureAwait(false))
         {
             _node.Wake();
@@ -269,7 +269,7 @@ internal sealed class NodeLeader
     public Task StepAsideAsync()
     {
         _steppedAside = true;
-        BeginPause(_node.Seat.Term!);
+        BeginPause(_node.Lease.Term!);
         return StepDownAsync("the observers agree that this node is not healthy");
     }
 
@@ -280,6 +280,6 @@ internal sealed class NodeLeader
         _steppedAside &= well != true;
 
         var anotherIsWell = _node.Config.Nodes.Any(n => n.Name != _node.Self.Name && !n.NoFailover && !_node.IsSuspended(n.Name) && _node.IsHealthy(n.Name) == true);
-        return !_steppedAside && StepAsideRule.MakesWay(well, anotherIsWell, _node.Seat.HeldFor, _node.Config.Health);
+        return !_steppedAside && StepAsideRule.MakesWay(well, anotherIsWell, _node.Lease.HeldFor, _node.Config.Health);
     }
 }

@@ -30,7 +30,7 @@ internal static partial class NodeLog
     public static partial void NeedsRepair(ILogger logger, string primary, string why);
 
     [LoggerMessage(2009, LogLevel.Warning, "{Reason}: {Message}")]
-    public static partial void TurnFailed(ILogger logger, Reason reason, string message);
+    public static partial void RoundFailed(ILogger logger, Reason reason, string message);
 
     [LoggerMessage(2010, LogLevel.Warning, "Not leading any more: {Why}")]
     public static partial void SteppingDown(ILogger logger, string why);

@@ -17,7 +17,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
     private static readonly TimeSpan BetweenElections = TimeSpan.FromMilliseconds(500);
 
     // Replay goes on after the vote, and a promotion waits for its end.
-    private static readonly TimeSpan SealBudget = TimeSpan.Zero;
+    private static readonly TimeSpan ReplayBudget = TimeSpan.Zero;
 
     private readonly NodeContext _node = node;
     private readonly NodeLeader _leader = leader;
@@ -62,7 +62,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
                 return;
             }
 
-            var takeover = new Takeover(_node.Contacts, _node.Config, _node.Time, _node.Self, began, clock);
+            var takeover = new ElectedPromotion(_node.Contacts, _node.Config, _node.Time, _node.Self, began, clock);
             if (await takeover.RunAsync(ballot, TakeAndPromoteAsync).ConfigureAwait(false) is { } report)
             {
                 NodeLog.TakenOver(_node.Logger, lost.Node, lost.Left ?? "its lease ended", report.DurationSeconds * 1000);
@@ -147,7 +147,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         _node.RefuseUnlessOurs(status);
         if (status is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
         {
-            await _node.Server.DetachFromUpstreamAsync(SealBudget, cancellationToken).ConfigureAwait(false);
+            await _node.Server.DetachFromUpstreamAsync(ReplayBudget, cancellationToken).ConfigureAwait(false);
             status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
         }
 
@@ -200,11 +200,11 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         var decided = situation.Decision is { State: DecisionState.Promoted } decision && decision.Target == _node.Self.Name
             ? decision
             : new OperationDecision(Guid.CreateVersion7(_node.Time.GetUtcNow()).ToString("n"), DecisionState.Promoted, situation.LastLeader?.Node, _node.Self.Name);
-        if (_node.Seat.IsHeld || await _leader.LeadAsync(situation.Server with { Timeline = situation.Server.Timeline + 1 }, cancellationToken).ConfigureAwait(false))
+        if (_node.Lease.IsHeld || await _leader.LeadAsync(situation.Server with { Timeline = situation.Server.Timeline + 1 }, cancellationToken).ConfigureAwait(false))
         {
             var began = _node.History.Now;
             var promotion = await PromoteAndPublishAsync(decided, situation.Server).ConfigureAwait(false);
-            if (situation.Leader is { } before && before.Term != _node.Seat.Term)
+            if (situation.Leader is { } before && before.Term != _node.Lease.Term)
             {
                 // Nor did that agent live to let the clients go on. Beside the looks: a pooler may be gone.
                 var pause = new PromotionPause(_node.Contacts, _node.Config, _node.Time, before.Term, $"agent of {_node.Self.Name}");
@@ -234,7 +234,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
             throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} is no longer the cluster's current one") { Target = _node.Self.Name };
         }
 
-        if (running.State == DecisionState.Promoted && running.Target == _node.Self.Name && _node.Seat.IsHeld)
+        if (running.State == DecisionState.Promoted && running.Target == _node.Self.Name && _node.Lease.IsHeld)
         {
             return running;
         }
@@ -266,7 +266,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         // A commit may be found under the old policy or the new one until the standbys of the new one have been seen to have everything.
         var own = await synchronous.PrepareAsync(before, ballot, cancellationToken).ConfigureAwait(false);
         var policy = own.Of(_node.Self.Name, decided.Timeline).Before(ballot.State.Synchronous ?? SynchronousPolicyRecord.Parse(ballot.LastLeader?.Node ?? "", 0, ""));
-        return await _node.Seat.TakeAsync(
+        return await _node.Lease.TakeAsync(
             leader, decided.Timeline, before.Lsn,
             [.. ballot.Unchanged, .. conditions],
             [new StoreOperation.Put(StoreKeys.Operation, decided.ToJson()), new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson()), .. _leader.Identify(ballot.State.Cluster, before)],
@@ -280,7 +280,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         int timeline;
         try
         {
-            timeline = await _node.Server.PromoteAsync(_node.Seat.Token).ConfigureAwait(false);
+            timeline = await _node.Server.PromoteAsync(_node.Lease.Token).ConfigureAwait(false);
         }
         catch (PgClusterException e)
         {

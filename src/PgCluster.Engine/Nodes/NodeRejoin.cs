@@ -84,7 +84,7 @@ internal sealed class NodeRejoin(NodeContext node)
     /// <summary>Does what was ordered and no more; see <see cref="ICommonNodeAgent.RejoinAsync"/>.</summary>
     public async Task<RejoinOutcome> RunAsync(UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
-        if (node.Seat.IsHeld)
+        if (node.Lease.IsHeld)
         {
             throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name} leads by now") { Target = node.Self.Name };
         }

@@ -24,7 +24,7 @@ public enum NodeAction
     Recover,
 
     /// <summary>Give the leadership back and leave the server down: a person stopped it.</summary>
-    HandOver,
+    ReleaseLeadership,
 
     /// <summary>Go on with a takeover that this node has won and not finished.</summary>
     FinishTakeover,
@@ -78,7 +78,7 @@ public sealed record NodeSituation(string Self, PostgresStatus Server)
     public LeaderRecord? Leader { get; init; }
 
     /// <summary>True when this process holds the leadership and can rely on it.</summary>
-    public bool HoldsSeat { get; init; }
+    public bool HoldsLease { get; init; }
 
     /// <summary>True when the leader's agent says that its server runs as a primary.</summary>
     public bool LeaderIsPrimary { get; init; }
@@ -174,7 +174,7 @@ public static class NodeRule
 
     private static NodeAction RunningPrimary(NodeSituation s) =>
         s.AnotherOutranks ? NodeAction.Fence
-        : !s.HoldsSeat || s.Leader is null ? NodeAction.Lead
+        : !s.HoldsLease || s.Leader is null ? NodeAction.Lead
         : s.PublishedNode != s.Self ? NodeAction.Publish
         : s.AnotherIsBetter && s.Mode != FailoverMode.Manual && !s.Suspended && !s.Locked ? (s.Mode == FailoverMode.Advice ? NodeAction.Advise : NodeAction.StepAside)
         : !s.Locked && s.Decision is { State: DecisionState.Running } d && d.From == s.Self ? NodeAction.Abandon
@@ -186,7 +186,7 @@ public static class NodeRule
         var mayStart = s.Starting || s.StoppedByAgent || (s.Server.State == NodeState.Crashed && !s.Suspended);
         return s.AnotherOutranks ? (mayStart && s.LeaderIsPrimary ? NodeAction.Rejoin : NodeAction.None)
             : s.Starting && s.Decision is { State: DecisionState.Running } d && d.From == s.Self ? NodeAction.Settle
-            : s.HoldsSeat ? (mayStart ? NodeAction.Recover : s.Suspended ? NodeAction.None : NodeAction.HandOver)
+            : s.HoldsLease ? (mayStart ? NodeAction.Recover : s.Suspended ? NodeAction.None : NodeAction.ReleaseLeadership)
             : !mayStart ? NodeAction.None
             : s.Leader is not null ? NodeAction.Recover
             : s.Starting || s.OthersHadTheirChance ? NodeAction.LeadAgain

@@ -27,7 +27,7 @@ internal sealed class NodeSlots
     /// <param name="server">The server, which runs.</param>
     /// <param name="leaderSlots">The leader's slots; null when this node leads, or nobody does.</param>
     /// <param name="cancellationToken">Ends it.</param>
-    public async Task TurnAsync(PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, CancellationToken cancellationToken)
+    public async Task ReconcileAsync(PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, CancellationToken cancellationToken)
     {
         var kept = SlotRule.Kept(_node.Config, _node.Self.Name, server, _givenUp);
         foreach (var node in _node.Config.Nodes.Where(n => n.Name != _node.Self.Name && _node.Config.Rejoin.Slots))

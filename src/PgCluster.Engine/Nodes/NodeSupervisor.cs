@@ -26,7 +26,7 @@ public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
     private readonly NodeContext _node;
     private readonly NodeLeader _leader;
-    private readonly NodePromotion _takeover;
+    private readonly NodePromotion _promotion;
     private readonly NodeFailsafe _failsafe;
     private readonly NodeRejoin _rejoin;
     private readonly NodeSlots _slots;
@@ -69,12 +69,12 @@ public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         var synchronous = new SynchronousStandbyLoop(self, config, server, store, _node.IsHealthy, _node.IsSuspended, _roleWatch.IsVoter, time, logger);
         _leader = new NodeLeader(_node, synchronous);
         _failsafe = new NodeFailsafe(_node);
-        _takeover = new NodePromotion(_node, _leader, _failsafe, synchronous);
+        _promotion = new NodePromotion(_node, _leader, _failsafe, synchronous);
         _rejoin = new NodeRejoin(_node);
         _slots = new NodeSlots(_node);
         _advice = new NodeAdvice(_node);
-        _situation = new SituationReader(_node, _leader, _failsafe, new NodeSuspicion(_node.PostgresAnswersAsync, _takeover.BeginPause));
-        Commands = new NodeCommands(_node, _leader, _takeover, _failsafe, _rejoin, _roles, _stopping.Token);
+        _situation = new SituationReader(_node, _leader, _failsafe, new NodeSuspicion(_node.PostgresAnswersAsync, _promotion.BeginPause));
+        Commands = new NodeCommands(_node, _leader, _promotion, _failsafe, _rejoin, _roles, _stopping.Token);
 
         // Until then a pause of the redirect's client may still be held.
         _redirects = new RedirectSettler(server, store, config.Failover.PauseExpiry, time, logger, config.Nodes);
@@ -136,24 +136,24 @@ public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     /// </summary>
     public override async Task UntilAtRestAsync(CancellationToken cancellationToken)
     {
-        while (!_hasActed || !_node.Seat.CanBeRelieved || _node.Intent.StoppedFor is not null || !_election.IsCompleted || !_leader.SteppingDown.IsCompleted)
+        while (!_hasActed || !_node.Lease.CanBeRelieved || _node.Intent.StoppedFor is not null || !_election.IsCompleted || !_leader.SteppingDown.IsCompleted)
         {
             await Task.Delay(BetweenLooks, _node.Time, cancellationToken).ConfigureAwait(false);
         }
     }
 
     /// <summary>See <see cref="LeaderLease.AwaitRelief"/>; when <see cref="RunAsync"/> has ended, and before the next agent can begin.</summary>
-    public void AwaitRelief() => _node.Seat.AwaitRelief();
+    public void AwaitRelief() => _node.Lease.AwaitRelief();
 
     /// <summary>See <see cref="LeaderLease.UntilRelievedAsync"/>.</summary>
-    public Task UntilRelievedAsync() => _node.Seat.UntilRelievedAsync();
+    public Task UntilRelievedAsync() => _node.Lease.UntilRelievedAsync();
 
     /// <summary>Withdraws the node's report from the store. The server stays as it is, and for the rest of its lease a leader stays the leader.</summary>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync().ConfigureAwait(false);
-        await Task.WhenAll(Commands.Deadman, _election, _following, _leader.SteppingDown).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await _node.Seat.DisposeAsync().ConfigureAwait(false);
+        await Task.WhenAll(Commands.ReturnTimer, _election, _following, _leader.SteppingDown).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _node.Lease.DisposeAsync().ConfigureAwait(false);
         await _node.Report.DisposeAsync().ConfigureAwait(false);
         _stopping.Dispose();
         _roles.Dispose();
@@ -193,7 +193,7 @@ public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 return true;
             }
 
-            if (await _leader.HandOverAtOnceAsync(status, cancellationToken).ConfigureAwait(false))
+            if (await _leader.ReleaseAtOnceAsync(status, cancellationToken).ConfigureAwait(false))
             {
                 _node.Wake();
                 return true;
@@ -288,16 +288,16 @@ public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             case NodeAction.Recover:
                 await _leader.RecoverAsync(situation, cancellationToken).ConfigureAwait(false);
                 break;
-            case NodeAction.HandOver:
-                await _node.Seat.ReleaseAsync("PostgreSQL was stopped", cancellationToken).ConfigureAwait(false);
+            case NodeAction.ReleaseLeadership:
+                await _node.Lease.ReleaseAsync("PostgreSQL was stopped", cancellationToken).ConfigureAwait(false);
                 break;
             case NodeAction.FinishTakeover:
-                await _takeover.FinishAsync(situation, cancellationToken).ConfigureAwait(false);
+                await _promotion.FinishAsync(situation, cancellationToken).ConfigureAwait(false);
                 break;
             case NodeAction.Elect:
                 if (_election.IsCompleted)
                 {
-                    _election = Task.Run(() => _takeover.ElectAsync(_stopping.Token), CancellationToken.None);
+                    _election = Task.Run(() => _promotion.ElectAsync(_stopping.Token), CancellationToken.None);
                 }
 
                 break;
@@ -341,7 +341,7 @@ public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 Say(NodeLog.ForeignServer, _node.Describe(situation.Server).Postgres.Evidence);
 
                 // Nor may the guard end it, and whoever is of this cluster can lead.
-                await _node.Seat.ReleaseAsync("its server is of another cluster", cancellationToken).ConfigureAwait(false);
+                await _node.Lease.ReleaseAsync("its server is of another cluster", cancellationToken).ConfigureAwait(false);
                 break;
             case NodeAction.Wait:
                 Say(NodeLog.Waiting, _node.WaitsFor!);
@@ -350,19 +350,19 @@ public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 Say(NodeLog.AwaitsLastLeader, situation.LastLeader!.Node);
                 break;
             case NodeAction.Settle:
-                Commands.ArmDeadman(situation.Decision!.Id, null, _node.Config.Failover.PauseExpiry);
+                Commands.ArmReturnTimer(situation.Decision!.Id, null, _node.Config.Failover.PauseExpiry);
                 break;
         }
 
-        if (situation.Server is { Role: NodeRole.Primary, State: NodeState.Running } && situation.PublishedNode == _node.Self.Name && _node.Seat.IsHeld)
+        if (situation.Server is { Role: NodeRole.Primary, State: NodeState.Running } && situation.PublishedNode == _node.Self.Name && _node.Lease.IsHeld)
         {
             await _leader.SpeakAsync(situation.Server, cancellationToken).ConfigureAwait(false);
-            await _redirects.TurnAsync(situation.Locked, cancellationToken).ConfigureAwait(false);
-            await _slots.TurnAsync(situation.Server, null, cancellationToken).ConfigureAwait(false);
+            await _redirects.ReconcileAsync(situation.Locked, cancellationToken).ConfigureAwait(false);
+            await _slots.ReconcileAsync(situation.Server, null, cancellationToken).ConfigureAwait(false);
         }
         else if (action == NodeAction.Follow)
         {
-            await _slots.TurnAsync(situation.Server, situation.LeaderSlots, cancellationToken).ConfigureAwait(false);
+            await _slots.ReconcileAsync(situation.Server, situation.LeaderSlots, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -379,7 +379,7 @@ public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             throw new PgClusterException(Reason.StepTimeout, $"{_node.Self.Name} does not lead before its guard has started") { Target = _node.Self.Name };
         }
 
-        if (_node.Guard.Obstacle is { } why && _node.Seat.Enforced && situation.LastLeader is { MayStillRun: false })
+        if (_node.Guard.Obstacle is { } why && _node.Lease.Enforced && situation.LastLeader is { MayStillRun: false })
         {
             await _leader.StepDownAsync($"it has no guard: {why}").ConfigureAwait(false);
         }
@@ -403,7 +403,7 @@ public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     {
         if (seen is StoreEvent.Put)
         {
-            _following = Task.WhenAll(_following, _takeover.FollowAtOnceAsync(cancellationToken));
+            _following = Task.WhenAll(_following, _promotion.FollowAtOnceAsync(cancellationToken));
         }
 
         _node.Wake();
@@ -421,7 +421,7 @@ public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 await exit.ConfigureAwait(false);
 
                 // Before anything is looked at: each moment until clients wait, one more of them fails.
-                var pause = _node.Seat is { IsHeld: true, Term: { } term } && !_node.Intent.ExpectsEndOf(postmaster) ? _leader.BeginPause(term) : null;
+                var pause = _node.Lease is { IsHeld: true, Term: { } term } && !_node.Intent.ExpectsEndOf(postmaster) ? _leader.BeginPause(term) : null;
                 _node.Wake();
                 if (pause is not null)
                 {

@@ -32,7 +32,7 @@ internal sealed class SituationReader(NodeContext node, NodeLeader leading, Node
             ? FirstStartRule.WhyWait(node.Config, await node.Store.GetReportsAsync(cancellationToken).ConfigureAwait(false))
             : null;
         var (leader, last, suspended) = (state.Leader, state.LastLeader, state.IsSuspended);
-        node.Seat.Enforced = CrashRule.AnotherMayTakeOver(node.Config, node.Self) && !suspended;
+        node.Lease.Enforced = CrashRule.AnotherMayTakeOver(node.Config, node.Self) && !suspended;
         LastLeader = last;
         NextSilence = null;
         if (leader is not null && leader.Node != node.Self.Name)
@@ -51,7 +51,7 @@ internal sealed class SituationReader(NodeContext node, NodeLeader leading, Node
             Cluster = node.Cluster,
             MayBegin = node.WaitsFor is null,
             Leader = leader,
-            HoldsSeat = node.Seat.IsHeld,
+            HoldsLease = node.Lease.IsHeld,
             LeaderIsPrimary = report?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running },
             LeaderStreams = report?.Postgres.State is NodeState.Running or NodeState.NotStreaming,
             LeaderSlots = report?.Postgres.Slots ?? [],

@@ -25,7 +25,7 @@ internal sealed class OldPrimary(PacemakerContext node)
         && look.Report.Of(node.Self.Name) is { IsOnline: true, InStandby: false };
 
     /// <summary>Does it when it is due. Says once why it cannot be done.</summary>
-    public async Task TurnAsync(PacemakerSnapshot look, PostgresStatus own, CancellationToken cancellationToken)
+    public async Task ReconcileAsync(PacemakerSnapshot look, PostgresStatus own, CancellationToken cancellationToken)
     {
         if (_mayHaveFailed && look.Roles is { } roles && own is { Role: NodeRole.Standby, State: NodeState.Running })
         {

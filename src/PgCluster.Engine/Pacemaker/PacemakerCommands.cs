@@ -15,15 +15,15 @@ public sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
 
     private readonly PacemakerContext _node;
     private readonly PacemakerPublisher _publisher;
-    private readonly PendingCleanups _debts;
+    private readonly PendingCleanups _cleanups;
     private readonly OldPrimary _oldPrimary;
     private readonly PacemakerRejoin _rejoin;
 
-    internal PacemakerCommands(PacemakerContext node, PacemakerPublisher publisher, PendingCleanups debts, OldPrimary oldPrimary)
+    internal PacemakerCommands(PacemakerContext node, PacemakerPublisher publisher, PendingCleanups cleanups, OldPrimary oldPrimary)
         : base(node)
     {
-        (_node, _publisher, _debts, _oldPrimary) = (node, publisher, debts, oldPrimary);
-        _rejoin = new PacemakerRejoin(node, debts, oldPrimary);
+        (_node, _publisher, _cleanups, _oldPrimary) = (node, publisher, cleanups, oldPrimary);
+        _rejoin = new PacemakerRejoin(node, cleanups, oldPrimary);
     }
 
     /// <inheritdoc/>
@@ -51,7 +51,7 @@ public sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
         await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
         var roles = await MovableAsync(target, cancellationToken).ConfigureAwait(false);
         PacemakerLog.Moving(_node.Logger, target, operation.Id);
-        await _debts.DoAsync(
+        await _cleanups.DoAsync(
             new PendingCleanup(CleanupKind.Move, roles.Resource.Group!, operation.LockKey, operation.LockRevision),
             ct => _node.Pacemaker.MoveAsync(roles.Resource.Group!, target, _node.Config.Failover.PauseExpiry, ct), cancellationToken).ConfigureAwait(false);
     }
@@ -92,14 +92,14 @@ public sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
     public async Task ClearMoveAsync(CancellationToken cancellationToken)
     {
         var roles = await _node.RolesAsync(cancellationToken).ConfigureAwait(false);
-        await _debts.TakeBackAsync(new PendingCleanup(CleanupKind.Move, roles.Resource.Group!, "", 0), cancellationToken).ConfigureAwait(false);
+        await _cleanups.TakeBackAsync(new PendingCleanup(CleanupKind.Move, roles.Resource.Group!, "", 0), cancellationToken).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
     public async Task SetStandbyAsync(OperationToken operation, string node, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        await _debts.DoAsync(new PendingCleanup(CleanupKind.Standby, node, StoreKeys.SuspendedNodes + node, 0), cancellationToken).ConfigureAwait(false);
+        await _cleanups.DoAsync(new PendingCleanup(CleanupKind.Standby, node, StoreKeys.SuspendedNodes + node, 0), cancellationToken).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>

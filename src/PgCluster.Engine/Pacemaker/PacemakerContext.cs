@@ -35,7 +35,7 @@ internal sealed class PacemakerContext(
 
     public override NodeReport Describe(PostgresStatus status) => base.Describe(status) with { FoundRunning = true, Pacemaker = Seen?.Report };
 
-    public override void LogFailure(PgClusterException error) => PacemakerLog.TurnFailed(Logger, error.Reason, error.Message);
+    public override void LogFailure(PgClusterException error) => PacemakerLog.RoundFailed(Logger, error.Reason, error.Message);
 
     public override void LogDefect(Exception error) => PacemakerLog.Defect(Logger, error);
 }

@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Pacemaker;
 internal static partial class PacemakerLog
 {
     [LoggerMessage(2101, LogLevel.Warning, "{Reason}: {Message}")]
-    public static partial void TurnFailed(ILogger logger, Reason reason, string message);
+    public static partial void RoundFailed(ILogger logger, Reason reason, string message);
 
     [LoggerMessage(2102, LogLevel.Information, "Pacemaker has {Primary} as the primary and {Synchronous} as its synchronous standby")]
     public static partial void Roles(ILogger logger, string primary, string synchronous);

@@ -18,7 +18,7 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
     /// <param name="look">What Pacemaker says.</param>
     /// <param name="own">The server of this node: as the primary it is published once it accepts writes, and not before.</param>
     /// <param name="cancellationToken">Ends it.</param>
-    public async Task TurnAsync(StoreEntry? before, PacemakerSnapshot look, PostgresStatus own, CancellationToken cancellationToken)
+    public async Task ReconcileAsync(StoreEntry? before, PacemakerSnapshot look, PostgresStatus own, CancellationToken cancellationToken)
     {
         if (look.Roles?.Primary is { } primary && (primary.Node.Name != node.Self.Name || own is { Role: NodeRole.Primary, State: NodeState.Running }))
         {

@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Pacemaker;
 /// <summary>
 /// Brings a node's server back as a standby where that takes more than a start: what only it has is taken back, or it starts from a new copy. Pacemaker runs nothing on the node meanwhile, and starts the server at the end.
 /// </summary>
-internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups debts, OldPrimary oldPrimary)
+internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cleanups, OldPrimary oldPrimary)
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
 
@@ -36,7 +36,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups deb
 
         PacemakerLog.Rejoining(node.Logger, upstream.Name, plan.Method, plan.Why);
         var standby = new PendingCleanup(CleanupKind.Standby, node.Self.Name, operation.LockKey, operation.LockRevision);
-        await debts.DoAsync(standby, cancellationToken).ConfigureAwait(false);
+        await cleanups.DoAsync(standby, cancellationToken).ConfigureAwait(false);
         try
         {
             await WaitAsync("stop", s => s.PostmasterPid == 0, cancellationToken).ConfigureAwait(false);
@@ -45,7 +45,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups deb
         catch (PgClusterException)
         {
             // The lock file of a server that is not as it should be keeps Pacemaker from starting it.
-            await debts.TakeBackAsync(standby, cancellationToken).ConfigureAwait(false);
+            await cleanups.TakeBackAsync(standby, cancellationToken).ConfigureAwait(false);
             throw;
         }
     }
@@ -82,7 +82,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups deb
     private async Task StartAsync(PgsqlResource resource, PendingCleanup standby, CancellationToken cancellationToken)
     {
         node.Pacemaker.RemoveLockFile(resource.TemporaryDirectory);
-        await debts.TakeBackAsync(standby, cancellationToken).ConfigureAwait(false);
+        await cleanups.TakeBackAsync(standby, cancellationToken).ConfigureAwait(false);
         await node.Pacemaker.RefreshAsync(resource.Name, node.Self.Name, cancellationToken).ConfigureAwait(false);
         await WaitAsync("start", s => s.State == NodeState.Running, cancellationToken).ConfigureAwait(false);
     }

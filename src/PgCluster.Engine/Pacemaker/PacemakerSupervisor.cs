@@ -16,7 +16,7 @@ public sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
 {
     private readonly PacemakerContext _node;
     private readonly PacemakerPublisher _publisher;
-    private readonly PendingCleanups _debts;
+    private readonly PendingCleanups _cleanups;
     private readonly OldPrimary _oldPrimary;
     private readonly RedirectSettler _redirects;
     private bool _cleanedUp;
@@ -38,12 +38,12 @@ public sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
         ArgumentNullException.ThrowIfNull(config);
         _node = new PacemakerContext(self, config, server, servers, pacemaker, store, time, logger, version, machine);
         _publisher = new PacemakerPublisher(_node);
-        _debts = new PendingCleanups(_node);
+        _cleanups = new PendingCleanups(_node);
         _oldPrimary = new OldPrimary(_node);
 
         // Until then a pause of the redirect's client may still be held.
         _redirects = new RedirectSettler(server, store, config.Failover.PauseExpiry, time, logger, config.Nodes);
-        Commands = new PacemakerCommands(_node, _publisher, _debts, _oldPrimary);
+        Commands = new PacemakerCommands(_node, _publisher, _cleanups, _oldPrimary);
     }
 
     /// <inheritdoc/>
@@ -82,15 +82,15 @@ public sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
 
         var look = await _node.LookAsync(cancellationToken).ConfigureAwait(false);
         Say(look);
-        await _publisher.TurnAsync(before, look, own, cancellationToken).ConfigureAwait(false);
+        await _publisher.ReconcileAsync(before, look, own, cancellationToken).ConfigureAwait(false);
         await _node.Report.PutAsync(_node.Describe(own), cancellationToken).ConfigureAwait(false);
 
         var state = await _node.ReadStateAsync(cancellationToken).ConfigureAwait(false);
-        await _debts.TurnAsync(look, state.IsSuspended, cancellationToken).ConfigureAwait(false);
-        await _oldPrimary.TurnAsync(look, own, cancellationToken).ConfigureAwait(false);
+        await _cleanups.ReconcileAsync(look, state.IsSuspended, cancellationToken).ConfigureAwait(false);
+        await _oldPrimary.ReconcileAsync(look, own, cancellationToken).ConfigureAwait(false);
         if (own is { Role: NodeRole.Primary, State: NodeState.Running })
         {
-            await _redirects.TurnAsync(await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken).ConfigureAwait(false) is not null, cancellationToken).ConfigureAwait(false);
+            await _redirects.ReconcileAsync(await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken).ConfigureAwait(false) is not null, cancellationToken).ConfigureAwait(false);
         }
 
         // A repair that has not seen the end of its start leaves the old data directory.

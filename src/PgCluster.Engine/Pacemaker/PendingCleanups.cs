@@ -19,7 +19,7 @@ internal sealed class PendingCleanups(PacemakerContext node)
     /// <param name="look">What Pacemaker says.</param>
     /// <param name="isSuspended">Whether the cluster is suspended.</param>
     /// <param name="cancellationToken">Ends it.</param>
-    public async Task TurnAsync(PacemakerSnapshot look, bool isSuspended, CancellationToken cancellationToken)
+    public async Task ReconcileAsync(PacemakerSnapshot look, bool isSuspended, CancellationToken cancellationToken)
     {
         if (look.Roles is null)
         {
@@ -40,19 +40,19 @@ internal sealed class PendingCleanups(PacemakerContext node)
 
     /// <summary>Changes something in Pacemaker, and writes down before that it has to be taken back.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.LockLost"/>: the key that it was to be done for is gone; nothing was done, or it was taken back.</exception>
-    public Task DoAsync(PendingCleanup debt, CancellationToken cancellationToken) => DoAsync(debt, ct => SetAsync(debt, true, ct), cancellationToken);
+    public Task DoAsync(PendingCleanup cleanup, CancellationToken cancellationToken) => DoAsync(cleanup, ct => SetAsync(cleanup, true, ct), cancellationToken);
 
-    /// <summary>As <see cref="DoAsync(PendingCleanup, CancellationToken)"/>, for a change that takes more than its debt says.</summary>
-    public async Task DoAsync(PendingCleanup debt, Func<CancellationToken, Task> change, CancellationToken cancellationToken)
+    /// <summary>As <see cref="DoAsync(PendingCleanup, CancellationToken)"/>, for a change that takes more than its cleanup says.</summary>
+    public async Task DoAsync(PendingCleanup cleanup, Func<CancellationToken, Task> change, CancellationToken cancellationToken)
     {
-        var entry = await node.Store.GetAsync(debt.While, cancellationToken).ConfigureAwait(false);
-        var commit = entry is null || (debt.Revision != 0 && entry.CreateRevision != debt.Revision)
+        var entry = await node.Store.GetAsync(cleanup.While, cancellationToken).ConfigureAwait(false);
+        var commit = entry is null || (cleanup.Revision != 0 && entry.CreateRevision != cleanup.Revision)
             ? new StoreCommit(false, 0)
             : await node.Store.CommitAsync(
-                [new StoreCondition.CreateRevisionIs(debt.While, entry.CreateRevision)], [new StoreOperation.Put(debt.Key, debt.ToJson())], cancellationToken).ConfigureAwait(false);
+                [new StoreCondition.CreateRevisionIs(cleanup.While, entry.CreateRevision)], [new StoreOperation.Put(cleanup.Key, cleanup.ToJson())], cancellationToken).ConfigureAwait(false);
         if (!commit.Succeeded)
         {
-            throw Gone(debt);
+            throw Gone(cleanup);
         }
 
         var changing = change(cancellationToken);
@@ -60,23 +60,23 @@ internal sealed class PendingCleanups(PacemakerContext node)
 
         // An agent that stood still meanwhile changes Pacemaker after the others have taken that back, and nobody would know of it. Whoever asked may have given up by now.
         using var budget = new CancellationTokenSource(node.Config.Pacemaker.CommandTimeout + node.Config.Etcd.Timeout, node.Time);
-        var record = PendingCleanup.FromJson((await node.Store.GetAsync(debt.Key, budget.Token).ConfigureAwait(false))?.Value);
-        if (record is null || (record == debt && await IsDueAsync(debt, budget.Token).ConfigureAwait(false)))
+        var record = PendingCleanup.FromJson((await node.Store.GetAsync(cleanup.Key, budget.Token).ConfigureAwait(false))?.Value);
+        if (record is null || (record == cleanup && await IsDueAsync(cleanup, budget.Token).ConfigureAwait(false)))
         {
-            await TakeBackAsync(debt, budget.Token).ConfigureAwait(false);
-            PacemakerLog.TakenBack(node.Logger, debt.Kind, debt.Target, debt.While);
-            throw Gone(debt);
+            await TakeBackAsync(cleanup, budget.Token).ConfigureAwait(false);
+            PacemakerLog.TakenBack(node.Logger, cleanup.Kind, cleanup.Target, cleanup.While);
+            throw Gone(cleanup);
         }
 
         await changing.ConfigureAwait(false);
-        PacemakerLog.Mirrored(node.Logger, debt.Kind, debt.Target, debt.While);
+        PacemakerLog.Mirrored(node.Logger, cleanup.Kind, cleanup.Target, cleanup.While);
     }
 
     /// <summary>Takes something back, and strikes it out after that.</summary>
-    public async Task TakeBackAsync(PendingCleanup debt, CancellationToken cancellationToken)
+    public async Task TakeBackAsync(PendingCleanup cleanup, CancellationToken cancellationToken)
     {
-        await SetAsync(debt, false, cancellationToken).ConfigureAwait(false);
-        await node.Store.DeleteAsync(debt.Key, cancellationToken).ConfigureAwait(false);
+        await SetAsync(cleanup, false, cancellationToken).ConfigureAwait(false);
+        await node.Store.DeleteAsync(cleanup.Key, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>One agent at a time, by a list read after the others were done: one that came late would take back what an administrator has set since.</summary>
@@ -100,10 +100,10 @@ internal sealed class PendingCleanups(PacemakerContext node)
 
         await using (held.ConfigureAwait(false))
         {
-            foreach (var debt in await DueAsync(cancellationToken).ConfigureAwait(false))
+            foreach (var cleanup in await DueAsync(cancellationToken).ConfigureAwait(false))
             {
-                await TakeBackAsync(debt, cancellationToken).ConfigureAwait(false);
-                PacemakerLog.TakenBack(node.Logger, debt.Kind, debt.Target, debt.While);
+                await TakeBackAsync(cleanup, cancellationToken).ConfigureAwait(false);
+                PacemakerLog.TakenBack(node.Logger, cleanup.Kind, cleanup.Target, cleanup.While);
             }
         }
     }
@@ -113,29 +113,29 @@ internal sealed class PendingCleanups(PacemakerContext node)
         var due = new List<PendingCleanup>();
         foreach (var entry in (await node.Store.ListAsync(PendingCleanup.Prefix, cancellationToken).ConfigureAwait(false)).Entries)
         {
-            if (PendingCleanup.FromJson(entry.Value) is { } debt && await IsDueAsync(debt, cancellationToken).ConfigureAwait(false))
+            if (PendingCleanup.FromJson(entry.Value) is { } cleanup && await IsDueAsync(cleanup, cancellationToken).ConfigureAwait(false))
             {
-                due.Add(debt);
+                due.Add(cleanup);
             }
         }
 
         return due;
     }
 
-    private async Task<bool> IsDueAsync(PendingCleanup debt, CancellationToken cancellationToken)
+    private async Task<bool> IsDueAsync(PendingCleanup cleanup, CancellationToken cancellationToken)
     {
-        var entry = await node.Store.GetAsync(debt.While, cancellationToken).ConfigureAwait(false);
-        return entry is null || (debt.Revision != 0 && entry.CreateRevision != debt.Revision);
+        var entry = await node.Store.GetAsync(cleanup.While, cancellationToken).ConfigureAwait(false);
+        return entry is null || (cleanup.Revision != 0 && entry.CreateRevision != cleanup.Revision);
     }
 
-    private PgClusterException Gone(PendingCleanup debt) => new(Reason.LockLost, $"{debt.While}, for which Pacemaker was to be changed, is gone") { Target = node.Self.Name };
+    private PgClusterException Gone(PendingCleanup cleanup) => new(Reason.LockLost, $"{cleanup.While}, for which Pacemaker was to be changed, is gone") { Target = node.Self.Name };
 
     /// <summary>Does it or takes it back; a move, which takes a target, is only taken back.</summary>
-    private Task SetAsync(PendingCleanup debt, bool on, CancellationToken cancellationToken) => debt.Kind switch
+    private Task SetAsync(PendingCleanup cleanup, bool on, CancellationToken cancellationToken) => cleanup.Kind switch
     {
         CleanupKind.Maintenance => node.Pacemaker.SetMaintenanceAsync(on, cancellationToken),
-        CleanupKind.Standby => node.Pacemaker.SetStandbyAsync(debt.Target, on, cancellationToken),
-        _ => node.Pacemaker.ClearAsync(debt.Target, cancellationToken),
+        CleanupKind.Standby => node.Pacemaker.SetStandbyAsync(cleanup.Target, on, cancellationToken),
+        _ => node.Pacemaker.ClearAsync(cleanup.Target, cancellationToken),
     };
 }
 
@@ -157,7 +157,7 @@ public sealed record PendingCleanup(CleanupKind Kind, string Target, string Whil
     /// <summary>As JSON.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.PendingCleanup);
 
-    /// <summary>The key of a debt.</summary>
+    /// <summary>The key of a cleanup.</summary>
     public static string KeyOf(CleanupKind kind, string target) =>
         Prefix + kind.ToString().ToLowerInvariant() + (target.Length > 0 ? "/" + target : "");
 

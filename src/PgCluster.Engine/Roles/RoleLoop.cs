@@ -145,12 +145,12 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
     }
 
     /// <summary>The server of this node while it leads with it; null otherwise.</summary>
-    private PostgresStatus? Leading => _node is { Seat.IsHeld: true, Intent.StoppedFor: null, Status: { Role: NodeRole.Primary, State: NodeState.Running } status } ? status : null;
+    private PostgresStatus? Leading => _node is { Lease.IsHeld: true, Intent.StoppedFor: null, Status: { Role: NodeRole.Primary, State: NodeState.Running } status } ? status : null;
 
     /// <summary>The members as they are now, with the roles on record where anybody has put some there.</summary>
     private async Task<IReadOnlyList<RoleMember>> ObserveAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
-        var term = _node.Seat.Term;
+        var term = _node.Lease.Term;
         if (_term != term)
         {
             // What is at hand may be older than the leadership, or not there yet: whoever has a role on record must not be taken for one that has yet to come.
@@ -212,7 +212,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
             return plan;
         }
 
-        var commit = _node.Seat.Holding is { } holding
+        var commit = _node.Lease.Holding is { } holding
             ? await _node.Store.CommitAsync(
                 [holding, StoreCondition.Unchanged(StoreKeys.Roles, entry)],
                 [

@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Switchover;
 
 /// <summary>
 /// What the agent of the primary does about a redirect that its client left pending: looks at the pointer in the source database, and
-/// <see cref="RedirectDecider"/> says what follows. One turn at a time.
+/// <see cref="RedirectDecider"/> says what follows. One round at a time.
 /// </summary>
 internal sealed partial class RedirectSettler(
     IPostgresServer server, IClusterStore store, TimeSpan patience, TimeProvider time, ILogger logger, IReadOnlyList<NodeConfig>? nodes = null)
@@ -19,7 +19,7 @@ internal sealed partial class RedirectSettler(
     /// <summary>One look at the redirect and what follows from it.</summary>
     /// <param name="locked">True while somebody holds the cluster's lock.</param>
     /// <param name="cancellationToken">Ends it.</param>
-    public async Task TurnAsync(bool locked, CancellationToken cancellationToken)
+    public async Task ReconcileAsync(bool locked, CancellationToken cancellationToken)
     {
         try
         {
@@ -27,7 +27,7 @@ internal sealed partial class RedirectSettler(
         }
         catch (PgClusterException e)
         {
-            // The next turn looks again; what else the agent has to do must not wait for it.
+            // The next round looks again; what else the agent has to do must not wait for it.
             LogNotSettled(e.Message);
         }
     }

@@ -112,7 +112,7 @@ internal sealed class StreamingLab : IAsyncDisposable
 
     /// <summary>All of a node's own files with their content, but for what following changes.</summary>
     internal static string OwnFiles(string data) => string.Join('\n', NodeFiles.Find(data)
-        .Where(file => file != PostgresAutoConf.FileName && file != LocalPostgresServer.SealedConnectionFile)
+        .Where(file => file != PostgresAutoConf.FileName && file != LocalPostgresServer.DetachedConnectionFile)
         .Select(file => $"{file}: {File.ReadAllText(Path.Combine(data, file))}"));
 
     public ValueTask DisposeAsync() => _lab.DisposeAsync();

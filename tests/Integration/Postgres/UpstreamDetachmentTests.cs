@@ -244,7 +244,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         await _lab["pg02"].FollowAsync(_lab.Address("pg01"), Token);
         await _lab.CatchesUpAsync("pg02", "pg01", "SELECT count(*) FROM t");
         Assert.Contains("keepalives_idle=7", await _lab.QueryAsync("pg02", "SHOW primary_conninfo"), StringComparison.Ordinal);
-        Assert.False(File.Exists(Path.Combine(_lab.Options("pg02").DataDirectory, LocalPostgresServer.SealedConnectionFile)));
+        Assert.False(File.Exists(Path.Combine(_lab.Options("pg02").DataDirectory, LocalPostgresServer.DetachedConnectionFile)));
     }
 
     [Fact]
@@ -274,7 +274,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].DetachFromUpstreamAsync(ReplayBudget, Token));
         Assert.Equal(Reason.PostgresUnavailable, refused.Reason);
         Assert.Equal(before, await File.ReadAllTextAsync(autoConf, Token));
-        Assert.False(File.Exists(Path.Combine(_lab.Options("pg01").DataDirectory, LocalPostgresServer.SealedConnectionFile)));
+        Assert.False(File.Exists(Path.Combine(_lab.Options("pg01").DataDirectory, LocalPostgresServer.DetachedConnectionFile)));
     }
 
     [Fact]

@@ -139,9 +139,9 @@ public sealed class ElectionCasesTests
         Assert.Equal(NodeAction.Lead, NodeRule.Decide(running));
 
         // A person stopped it: it gives the leadership back, stays down, and who led is still known.
-        var stopped = running with { Server = running.Server with { State = NodeState.Stopped }, Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsSeat = true };
-        Assert.Equal(NodeAction.HandOver, NodeRule.Decide(stopped));
-        stopped = stopped with { Leader = null, HoldsSeat = false, LastLeader = Last with { Left = "PostgreSQL was stopped" } };
+        var stopped = running with { Server = running.Server with { State = NodeState.Stopped }, Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsLease = true };
+        Assert.Equal(NodeAction.ReleaseLeadership, NodeRule.Decide(stopped));
+        stopped = stopped with { Leader = null, HoldsLease = false, LastLeader = Last with { Left = "PostgreSQL was stopped" } };
         Assert.Equal(NodeAction.None, NodeRule.Decide(stopped));
         Assert.Null(Decide("p=1!", "", stopped.LastLeader).Winner);
     }
@@ -176,17 +176,17 @@ public sealed class ElectionCasesTests
     public void PR_32_a_primary_that_crashed_is_recovered_or_handed_over_at_the_first_look() =>
         Assert.Equal(NodeAction.Recover, NodeRule.Decide(new NodeSituation("p", new PostgresStatus { State = NodeState.Crashed, Role = NodeRole.Primary, Timeline = 1 })
         {
-            Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsSeat = true,
+            Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsLease = true,
         }));
 
     [Fact]
     public void PR_36_a_primary_that_is_not_healthy_or_outdated_stops_taking_writes()
     {
-        var primary = new NodeSituation("p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }) { Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsSeat = true, PublishedNode = "p" };
+        var primary = new NodeSituation("p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }) { Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsLease = true, PublishedNode = "p" };
 
         Assert.Equal(NodeAction.None, NodeRule.Decide(primary));
         Assert.Equal(NodeAction.StepAside, NodeRule.Decide(primary with { AnotherIsBetter = true }));
-        Assert.Equal(NodeAction.Fence, NodeRule.Decide(primary with { Leader = new LeaderRecord("g1", 2, "t2"), HoldsSeat = false }));
+        Assert.Equal(NodeAction.Fence, NodeRule.Decide(primary with { Leader = new LeaderRecord("g1", 2, "t2"), HoldsLease = false }));
     }
 
     // Unassigned is no_failover. It says who may become the primary, so one that is marked while it leads goes on until it is moved.

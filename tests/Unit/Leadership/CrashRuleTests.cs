@@ -26,14 +26,14 @@ public sealed class CrashRuleTests
             Standbys = [.. Enumerable.Range(2, standbys).Select(i => new ReplicationPeer($"pg0{i}", "streaming", SyncState.Sync, null, null, null))],
         };
 
-        Assert.Equal(expected, CrashRule.HandsOver(config, config.Nodes[0], synchronous ? Policy : null, last, []));
+        Assert.Equal(expected, CrashRule.ReleasesLeadership(config, config.Nodes[0], synchronous ? Policy : null, last, []));
     }
 
     [Fact]
     public void An_agent_that_has_not_seen_it_serve_goes_by_the_record()
     {
-        Assert.True(CrashRule.HandsOver(Config(), Config().Nodes[0], Policy, null, []));
-        Assert.False(CrashRule.HandsOver(Config(), Config().Nodes[0], null, null, []));
+        Assert.True(CrashRule.ReleasesLeadership(Config(), Config().Nodes[0], Policy, null, []));
+        Assert.False(CrashRule.ReleasesLeadership(Config(), Config().Nodes[0], null, null, []));
     }
 
     [Theory]
@@ -45,8 +45,8 @@ public sealed class CrashRuleTests
         var config = Config() with { Failover = new FailoverConfig { PrimaryCrash = CrashPolicy.Restart } };
         var restarts = secondsAgo.Select(s => TimeSpan.FromSeconds(s)).ToArray();
 
-        Assert.Equal(expected, CrashRule.HandsOver(config, config.Nodes[0], null, null, restarts));
-        Assert.False(CrashRule.HandsOver(config with { Nodes = [Node("pg01")] }, config.Nodes[0], null, null, restarts));
+        Assert.Equal(expected, CrashRule.ReleasesLeadership(config, config.Nodes[0], null, null, restarts));
+        Assert.False(CrashRule.ReleasesLeadership(config with { Nodes = [Node("pg01")] }, config.Nodes[0], null, null, restarts));
     }
 
     [Fact]
@@ -61,7 +61,7 @@ public sealed class CrashRuleTests
         ];
 
         Assert.All(alone, config => Assert.False(CrashRule.AnotherMayTakeOver(config, config.Nodes[0])));
-        Assert.All(alone, config => Assert.False(CrashRule.HandsOver(config, config.Nodes[0], Policy, null, [])));
+        Assert.All(alone, config => Assert.False(CrashRule.ReleasesLeadership(config, config.Nodes[0], Policy, null, [])));
         Assert.True(CrashRule.AnotherMayTakeOver(Config(), Config().Nodes[0]));
     }
 

@@ -3,7 +3,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Leadership;
 
-/// <summary>A store in memory, as far as a leader's seat needs one.</summary>
+/// <summary>A store in memory, as far as a leader's lease needs one.</summary>
 internal sealed class FakeLeaderStore(TimeProvider time) : IClusterStore
 {
     private readonly Dictionary<string, StoreEntry> _entries = [];

@@ -16,35 +16,35 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     private readonly FakeTimeProvider _time = new();
     private readonly FakeLeaderStore _store;
     private readonly FakeGuard _guard;
-    private readonly LeaderLease _seat;
+    private readonly LeaderLease _leaderLease;
     private readonly TaskCompletionSource<string> _lost = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     public LeaderLeaseTests()
     {
         _store = new FakeLeaderStore(_time);
         _guard = new FakeGuard(_time);
-        _seat = new LeaderLease("pg01", Timing, _store, _guard, _time, NullLogger.Instance) { OnLost = (_, why) => _lost.SetResult(why) };
+        _leaderLease = new LeaderLease("pg01", Timing, _store, _guard, _time, NullLogger.Instance) { OnLost = (_, why) => _lost.SetResult(why) };
     }
 
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     private LastLeader Last => LastLeader.FromJson(_store.Value(StoreKeys.LastLeader))!;
 
-    public ValueTask DisposeAsync() => _seat.DisposeAsync();
+    public ValueTask DisposeAsync() => _leaderLease.DisposeAsync();
 
     [Fact]
     public async Task Without_a_renewal_it_ends_in_time_for_a_polite_stop_and_once()
     {
         await TakeAsync();
         await PassAsync(17);
-        Assert.True(_seat.IsHeld);
+        Assert.True(_leaderLease.IsHeld);
         Assert.False(_lost.Task.IsCompleted);
 
-        var token = _seat.Token;
+        var token = _leaderLease.Token;
         await PassAsync(1);
 
         await _lost.Task.WaitAsync(TimeSpan.FromSeconds(20), Cancel);
-        Assert.False(_seat.IsHeld);
+        Assert.False(_leaderLease.IsHeld);
         Assert.True(token.IsCancellationRequested);
         Assert.Equal(Timing.KillAfter, _guard.Deadline);
     }
@@ -65,7 +65,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         }
 
         await _time.WhenTimerAsync(Look);
-        Assert.True(_seat.IsHeld);
+        Assert.True(_leaderLease.IsHeld);
         Assert.False(_lost.Task.IsCompleted);
         Assert.Equal(TimeSpan.FromSeconds(9.6) + Timing.KillAfter, _guard.Deadline);
     }
@@ -84,7 +84,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         }
 
         await _lost.Task.WaitAsync(TimeSpan.FromSeconds(20), Cancel);
-        Assert.False(_seat.IsHeld);
+        Assert.False(_leaderLease.IsHeld);
         Assert.Equal(Timing.KillAfter, _guard.Deadline);
     }
 
@@ -100,7 +100,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         }
 
         Assert.Contains("the guard did not start", await _lost.Task.WaitAsync(TimeSpan.FromSeconds(20), Cancel), StringComparison.Ordinal);
-        Assert.False(_seat.IsHeld);
+        Assert.False(_leaderLease.IsHeld);
     }
 
     [Fact]
@@ -110,7 +110,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         _guard.Start = cancel => Task.Delay(Timeout.Infinite, cancel);
         await PassRenewedAsync(60);
 
-        Assert.True(_seat.IsHeld);
+        Assert.True(_leaderLease.IsHeld);
         Assert.False(_lost.Task.IsCompleted);
     }
 
@@ -122,7 +122,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         await PassAsync(5);
 
         await _lost.Task.WaitAsync(TimeSpan.FromSeconds(20), Cancel);
-        Assert.False(_seat.IsHeld);
+        Assert.False(_leaderLease.IsHeld);
     }
 
     [Fact]
@@ -130,7 +130,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     {
         // Its server is a standby of that one by then, and must not be stopped.
         await TakeAsync();
-        Assert.True(await _seat.YieldAsync("op", Cancel));
+        Assert.True(await _leaderLease.YieldAsync("op", Cancel));
         _store.Put(StoreKeys.LeaderHeartbeat, new LeaderHeartbeat("another", 2.4).ToJson());
         await PassRenewedAsync(40);
 
@@ -140,10 +140,10 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     [Fact]
     public async Task The_beats_of_this_nodes_next_agent_relieve_the_one_that_waits_for_it()
     {
-        Assert.True(_seat.UntilRelievedAsync().IsCompleted);
+        Assert.True(_leaderLease.UntilRelievedAsync().IsCompleted);
         await TakeAsync();
-        _seat.AwaitRelief();
-        var relieved = _seat.UntilRelievedAsync();
+        _leaderLease.AwaitRelief();
+        var relieved = _leaderLease.UntilRelievedAsync();
         await PassRenewedAsync(6);
         Assert.False(relieved.IsCompleted);
 
@@ -157,31 +157,31 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     public async Task A_next_agent_that_does_not_come_is_waited_for_no_longer_than_a_lease()
     {
         await TakeAsync();
-        _seat.AwaitRelief();
-        var relieved = _seat.UntilRelievedAsync();
+        _leaderLease.AwaitRelief();
+        var relieved = _leaderLease.UntilRelievedAsync();
         await PassRenewedAsync(26);
         await relieved.WaitAsync(TimeSpan.FromSeconds(20), Cancel);
-        Assert.True(_seat.IsHeld);
+        Assert.True(_leaderLease.IsHeld);
     }
 
     [Fact]
     public async Task While_the_store_is_away_nobody_can_relieve_it_and_it_goes_on_for_as_long()
     {
-        Assert.True(_seat.CanBeRelieved);
-        _seat.AskOthers = (_, _, _) => Task.FromResult(true);
+        Assert.True(_leaderLease.CanBeRelieved);
+        _leaderLease.AskOthers = (_, _, _) => Task.FromResult(true);
         await TakeAsync();
-        Assert.True(_seat.CanBeRelieved);
-        _seat.AwaitRelief();
-        var relieved = _seat.UntilRelievedAsync();
+        Assert.True(_leaderLease.CanBeRelieved);
+        _leaderLease.AwaitRelief();
+        var relieved = _leaderLease.UntilRelievedAsync();
         _store.FailsCommits = true;
         await PassAsync(100);
-        Assert.False(_seat.CanBeRelieved);
+        Assert.False(_leaderLease.CanBeRelieved);
         Assert.False(relieved.IsCompleted);
-        Assert.True(_seat.IsHeld);
+        Assert.True(_leaderLease.IsHeld);
 
         _store.FailsCommits = false;
         await PassRenewedAsync(6);
-        Assert.True(_seat.CanBeRelieved);
+        Assert.True(_leaderLease.CanBeRelieved);
         Assert.False(relieved.IsCompleted);
         _store.Put(StoreKeys.LeaderHeartbeat, new LeaderHeartbeat("next", 2.4).ToJson());
         await PassRenewedAsync(6);
@@ -193,7 +193,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     public async Task The_word_of_all_others_counts_like_a_renewal_from_the_moment_of_asking()
     {
         var asked = 0;
-        _seat.AskOthers = (_, _, _) => Task.FromResult(++asked > 0);
+        _leaderLease.AskOthers = (_, _, _) => Task.FromResult(++asked > 0);
         await TakeAsync();
         await PassAsync(12);
         Assert.Equal(0, asked);
@@ -201,7 +201,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         await PassAsync(200);
 
         await _time.WhenTimerAsync(Look);
-        Assert.True(_seat.IsHeld);
+        Assert.True(_leaderLease.IsHeld);
         Assert.False(_lost.Task.IsCompleted);
         Assert.True(_guard.Deadline > TimeSpan.FromSeconds(20.9), $"{_guard.Deadline}");
         Assert.InRange(asked, 10, 20);
@@ -210,12 +210,12 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     [Fact]
     public async Task Without_the_word_of_one_of_them_it_ends_as_it_would_have()
     {
-        _seat.AskOthers = (_, _, _) => Task.FromResult(false);
+        _leaderLease.AskOthers = (_, _, _) => Task.FromResult(false);
         await TakeAsync();
         await PassAsync(18);
 
         await _lost.Task.WaitAsync(TimeSpan.FromSeconds(20), Cancel);
-        Assert.False(_seat.IsHeld);
+        Assert.False(_leaderLease.IsHeld);
         Assert.Equal(Timing.KillAfter, _guard.Deadline);
     }
 
@@ -226,8 +226,8 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         _time.Advance(Timing.TimeToLive);
 
         // Whether or not its keeper has run by now.
-        Assert.False(_seat.IsHeld);
-        Assert.True(_seat.Token.IsCancellationRequested);
+        Assert.False(_leaderLease.IsHeld);
+        Assert.True(_leaderLease.Token.IsCancellationRequested);
     }
 
     [Fact]
@@ -241,7 +241,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         Assert.Equal(Timing.KillAfter, atCommit);
         Assert.True(_guard.Ensured > 0);
         Assert.Equal("pg01", LeaderRecord.FromJson(_store.Value(StoreKeys.Leader))!.Node);
-        Assert.Equal(_seat.Term, Last.Term);
+        Assert.Equal(_leaderLease.Term, Last.Term);
     }
 
     [Fact]
@@ -269,12 +269,12 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
             _guard.Arm(TimeSpan.FromSeconds(1));
         }
 
-        Assert.False(await _seat.TakeAsync(null, 2, null, [], [], Cancel));
+        Assert.False(await _leaderLease.TakeAsync(null, 2, null, [], [], Cancel));
 
         Assert.Equal("another", _store.Value(StoreKeys.Leader));
         Assert.True(_store.Leases[0].IsRevoked);
         Assert.Equal(armed ? TimeSpan.FromSeconds(1) : null, _guard.Deadline);
-        Assert.False(_seat.IsHeld);
+        Assert.False(_leaderLease.IsHeld);
     }
 
     [Fact]
@@ -283,13 +283,13 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         // Taken away, the key would let another node lead at once, while this one's server may be running.
         _store.LosesAnswers = true;
 
-        await Assert.ThrowsAsync<PgClusterException>(() => _seat.TakeAsync(null, 2, null, [], [], Cancel));
+        await Assert.ThrowsAsync<PgClusterException>(() => _leaderLease.TakeAsync(null, 2, null, [], [], Cancel));
 
         Assert.NotNull(_store.Value(StoreKeys.Leader));
         Assert.False(_store.Leases[0].IsRevoked);
         Assert.True(_store.Leases[0].IsAbandoned);
         Assert.Equal(Timing.KillAfter, _guard.Deadline);
-        Assert.False(_seat.IsHeld);
+        Assert.False(_leaderLease.IsHeld);
     }
 
     [Fact]
@@ -299,9 +299,9 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         _store.Put(StoreKeys.Leader, "another");
         var said = _store.Value(StoreKeys.LastLeader);
 
-        Assert.False(await _seat.SayAsync(1, new Lsn(5), [new StoreOperation.Put("/x", "y")], Cancel));
-        Assert.False(await _seat.YieldAsync("op", Cancel));
-        await _seat.ReleaseAsync("why", Cancel);
+        Assert.False(await _leaderLease.SayAsync(1, new Lsn(5), [new StoreOperation.Put("/x", "y")], Cancel));
+        Assert.False(await _leaderLease.YieldAsync("op", Cancel));
+        await _leaderLease.ReleaseAsync("why", Cancel);
 
         Assert.Equal("another", _store.Value(StoreKeys.Leader));
         Assert.Equal(said, _store.Value(StoreKeys.LastLeader));
@@ -313,11 +313,11 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     {
         await TakeAsync();
 
-        Assert.True(await _seat.YieldAsync("op", Cancel));
+        Assert.True(await _leaderLease.YieldAsync("op", Cancel));
         Assert.Equal("op", LeaderRecord.FromJson(_store.Value(StoreKeys.Leader))!.YieldsTo);
-        Assert.True(await _seat.YieldAsync(null, Cancel));
+        Assert.True(await _leaderLease.YieldAsync(null, Cancel));
         Assert.Null(LeaderRecord.FromJson(_store.Value(StoreKeys.Leader))!.YieldsTo);
-        Assert.True(await _seat.SayAsync(1, new Lsn(5), [], Cancel));
+        Assert.True(await _leaderLease.SayAsync(1, new Lsn(5), [], Cancel));
         Assert.Equal(new Lsn(5), Last.Lsn);
     }
 
@@ -325,11 +325,11 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     public async Task The_guard_is_disarmed_only_once_the_others_were_told()
     {
         await TakeAsync();
-        _seat.Enforced = false;
+        _leaderLease.Enforced = false;
         var armed = false;
         _store.OnCommit = () => armed = _guard.IsArmed;
 
-        Assert.True(await _seat.SayAsync(1, null, [], Cancel));
+        Assert.True(await _leaderLease.SayAsync(1, null, [], Cancel));
 
         Assert.True(armed);
         Assert.True(Last.Unguarded);
@@ -340,10 +340,10 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     public async Task The_guard_stays_armed_when_the_others_could_not_be_told()
     {
         await TakeAsync();
-        _seat.Enforced = false;
+        _leaderLease.Enforced = false;
         _store.Put(StoreKeys.Leader, "another");
 
-        Assert.False(await _seat.SayAsync(1, null, [], Cancel));
+        Assert.False(await _leaderLease.SayAsync(1, null, [], Cancel));
 
         Assert.True(_guard.IsArmed);
     }
@@ -351,15 +351,15 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     [Fact]
     public async Task The_guard_is_armed_before_the_others_are_told_that_it_is()
     {
-        _seat.Enforced = false;
+        _leaderLease.Enforced = false;
         await TakeAsync();
         Assert.False(_guard.IsArmed);
         Assert.True(Last.Unguarded);
-        _seat.Enforced = true;
+        _leaderLease.Enforced = true;
         var armed = false;
         _store.OnCommit = () => armed = _guard.IsArmed;
 
-        Assert.True(await _seat.SayAsync(1, null, [], Cancel));
+        Assert.True(await _leaderLease.SayAsync(1, null, [], Cancel));
 
         Assert.True(armed);
         Assert.False(Last.Unguarded);
@@ -370,15 +370,15 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     {
         await TakeAsync();
 
-        await _seat.ReleaseAsync("stopped", Cancel);
+        await _leaderLease.ReleaseAsync("stopped", Cancel);
 
         Assert.Equal([StoreKeys.Leader, StoreKeys.LastLeader], _store.Committed[^1].Select(o => o.Key));
         Assert.IsType<StoreOperation.Delete>(_store.Committed[^1][0]);
         Assert.Equal("stopped", Last.Left);
         Assert.True(_store.Leases[0].IsRevoked);
         Assert.False(_guard.IsArmed);
-        Assert.False(_seat.IsHeld);
-        Assert.Null(_seat.Term);
+        Assert.False(_leaderLease.IsHeld);
+        Assert.Null(_leaderLease.Term);
     }
 
     [Fact]
@@ -386,7 +386,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     {
         await TakeAsync();
 
-        await _seat.DisposeAsync();
+        await _leaderLease.DisposeAsync();
 
         Assert.NotNull(_store.Value(StoreKeys.Leader));
         Assert.True(_store.Leases[0].IsAbandoned);
@@ -395,7 +395,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         Assert.False(_lost.Task.IsCompleted);
     }
 
-    private async Task TakeAsync() => Assert.True(await _seat.TakeAsync(null, 1, new Lsn(1), [], [], Cancel));
+    private async Task TakeAsync() => Assert.True(await _leaderLease.TakeAsync(null, 1, new Lsn(1), [], [], Cancel));
 
     /// <summary>As <see cref="PassAsync"/>, while the lease is renewed.</summary>
     private async Task PassRenewedAsync(int looks)

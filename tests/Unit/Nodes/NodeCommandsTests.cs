@@ -81,13 +81,13 @@ public sealed class NodeCommandsTests : IAsyncDisposable
         _server.ProbeAsync(Arg.Any<CancellationToken>()).Returns(new PostgresStatus { State = NodeState.Stopped, Role = NodeRole.Primary, Timeline = 1 });
         _server.StartAsync(Arg.Any<CancellationToken>()).Returns(Task.FromException(new IOException("No space left on device")), Task.CompletedTask);
 
-        _agent.Commands.ArmDeadman(Operation.Id, Expiry);
+        _agent.Commands.ArmReturnTimer(Operation.Id, Expiry);
         await _time.WhenTimerAsync(Expiry);
         _time.Advance(Expiry);
         await _time.WhenTimerAsync(Config.Agent.KeyRetryInterval);
         _time.Advance(Config.Agent.KeyRetryInterval);
 
-        await _agent.Commands.Deadman.WaitAsync(TimeSpan.FromSeconds(20), Token);
+        await _agent.Commands.ReturnTimer.WaitAsync(TimeSpan.FromSeconds(20), Token);
         await _server.Received(2).StartAsync(Arg.Any<CancellationToken>());
     }
 }

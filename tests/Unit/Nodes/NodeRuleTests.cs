@@ -50,9 +50,9 @@ public sealed class NodeRuleTests
     [InlineData(NodeRole.Primary, NodeState.Running, "pg01", "Running:pg01>pg02@0", NodeAction.Abandon)]
     [InlineData(NodeRole.Primary, NodeState.Running, "pg01", "Running:pg03>pg02@0", NodeAction.None)]
     [InlineData(NodeRole.Primary, NodeState.Crashed, "pg01", "-", NodeAction.Recover)]
-    [InlineData(NodeRole.Primary, NodeState.Stopped, "pg01", "-", NodeAction.HandOver)]
+    [InlineData(NodeRole.Primary, NodeState.Stopped, "pg01", "-", NodeAction.ReleaseLeadership)]
     public void While_it_leads(NodeRole role, NodeState state, string published, string decision, NodeAction expected) =>
-        Assert.Equal(expected, NodeRule.Decide(Situation(role, state, "pg01@2", "pg01@2", decision) with { HoldsSeat = true, PublishedNode = Node(published) }));
+        Assert.Equal(expected, NodeRule.Decide(Situation(role, state, "pg01@2", "pg01@2", decision) with { HoldsLease = true, PublishedNode = Node(published) }));
 
     [Theory]
     // At the agent's start whatever is down comes back as what it may be.
@@ -120,7 +120,7 @@ public sealed class NodeRuleTests
     [Fact]
     public void An_operation_that_somebody_carries_on_is_left_alone() => Assert.Equal(
         NodeAction.None,
-        NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "pg01@2", "pg01@2", "Running:pg01>pg02@0") with { HoldsSeat = true, PublishedNode = "pg01", Locked = true }));
+        NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "pg01@2", "pg01@2", "Running:pg01>pg02@0") with { HoldsLease = true, PublishedNode = "pg01", Locked = true }));
 
     [Theory]
     [InlineData(FailoverMode.Automatic, false, NodeAction.Elect)]
@@ -155,7 +155,7 @@ public sealed class NodeRuleTests
     [InlineData(FailoverMode.Manual, NodeAction.None)]
     public void For_a_leader_that_is_not_well_the_mode_decides(FailoverMode mode, NodeAction expected) => Assert.Equal(
         expected,
-        NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "pg01@2", "pg01@2", "-") with { HoldsSeat = true, PublishedNode = "pg01", AnotherIsBetter = true, Mode = mode }));
+        NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "pg01@2", "pg01@2", "-") with { HoldsLease = true, PublishedNode = "pg01", AnotherIsBetter = true, Mode = mode }));
 
     [Theory]
     [InlineData(NodeRole.Standby, NodeState.Running, "-")]
@@ -166,7 +166,7 @@ public sealed class NodeRuleTests
     public void While_a_person_has_suspended_it_whatever_is_down_stays_down(NodeRole role, NodeState state, string leader)
     {
         var last = leader == "-" ? "pg02@2" : leader;
-        var situation = Situation(role, state, leader, last, "-") with { Suspended = true, HoldsSeat = leader == "pg01@2" };
+        var situation = Situation(role, state, leader, last, "-") with { Suspended = true, HoldsLease = leader == "pg01@2" };
 
         Assert.Equal(NodeAction.None, NodeRule.Decide(situation));
         Assert.NotEqual(NodeAction.None, NodeRule.Decide(situation with { Suspended = false }));
@@ -174,7 +174,7 @@ public sealed class NodeRuleTests
 
     [Fact]
     public void A_seat_whose_key_is_gone_is_taken_again() =>
-        Assert.Equal(NodeAction.Lead, NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "-", "pg01@2", "-") with { HoldsSeat = true, PublishedNode = "pg01" }));
+        Assert.Equal(NodeAction.Lead, NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "-", "pg01@2", "-") with { HoldsLease = true, PublishedNode = "pg01" }));
 
     public static TheoryData<NodeRole, NodeState, string, string, string, bool> Everything
     {
@@ -208,7 +208,7 @@ public sealed class NodeRuleTests
         {
             Cluster = new ClusterIdentity("7001", "demo", DateTimeOffset.UnixEpoch, "somebody"),
             Starting = starting,
-            HoldsSeat = leader == "pg01@2",
+            HoldsLease = leader == "pg01@2",
             StoppedByAgent = starting,
             OthersHadTheirChance = true,
             Stranded = true,

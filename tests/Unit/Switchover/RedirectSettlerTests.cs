@@ -40,8 +40,8 @@ public sealed class RedirectSettlerTests
     {
         Points(SourcePointer.UseNextDatabase);
 
-        await _settler.TurnAsync(locked: true, Token);
-        await _settler.TurnAsync(locked: true, Token);
+        await _settler.ReconcileAsync(locked: true, Token);
+        await _settler.ReconcileAsync(locked: true, Token);
 
         var (condition, operation) = Assert.Single(_written);
         Assert.Equal(new StoreCondition.ModRevisionIs(StoreKeys.Redirect, 7), condition);
@@ -52,17 +52,17 @@ public sealed class RedirectSettlerTests
     public async Task What_was_aborted_is_withdrawn_when_the_lock_has_been_free_for_long_enough_without_a_break()
     {
         Points("idle");
-        await _settler.TurnAsync(locked: false, Token);
+        await _settler.ReconcileAsync(locked: false, Token);
         _time.Advance(Patience - TimeSpan.FromSeconds(1));
-        await _settler.TurnAsync(locked: true, Token);
+        await _settler.ReconcileAsync(locked: true, Token);
         _time.Advance(TimeSpan.FromSeconds(1));
-        await _settler.TurnAsync(locked: false, Token);
+        await _settler.ReconcileAsync(locked: false, Token);
         _time.Advance(Patience - TimeSpan.FromTicks(1));
-        await _settler.TurnAsync(locked: false, Token);
+        await _settler.ReconcileAsync(locked: false, Token);
         Assert.Empty(_written);
 
         _time.Advance(TimeSpan.FromTicks(1));
-        await _settler.TurnAsync(locked: false, Token);
+        await _settler.ReconcileAsync(locked: false, Token);
 
         Assert.Equal(new StoreOperation.Delete(StoreKeys.Redirect), Assert.Single(_written).Operation);
     }
@@ -71,11 +71,11 @@ public sealed class RedirectSettlerTests
     public async Task An_earlier_runs_time_does_not_count()
     {
         Points("idle");
-        await _settler.TurnAsync(locked: false, Token);
+        await _settler.ReconcileAsync(locked: false, Token);
         _time.Advance(Patience);
         Stands((Pending with { RunId = Guid.NewGuid() }).ToJson());
 
-        await _settler.TurnAsync(locked: false, Token);
+        await _settler.ReconcileAsync(locked: false, Token);
 
         Assert.Empty(_written);
     }
@@ -84,10 +84,10 @@ public sealed class RedirectSettlerTests
     public async Task A_pointer_that_cannot_be_read_changes_nothing_and_stops_nobody()
     {
         _server.ReadPointerAsync("orders", Arg.Any<CancellationToken>()).ThrowsAsync(new PgClusterException(Reason.PostgresUnavailable, "no answer"));
-        await _settler.TurnAsync(locked: false, Token);
+        await _settler.ReconcileAsync(locked: false, Token);
         _time.Advance(Patience);
 
-        await _settler.TurnAsync(locked: false, Token);
+        await _settler.ReconcileAsync(locked: false, Token);
 
         Assert.Empty(_written);
     }
@@ -96,9 +96,9 @@ public sealed class RedirectSettlerTests
     public async Task Without_a_pending_redirect_nobody_is_asked()
     {
         Stands(null);
-        await _settler.TurnAsync(locked: false, Token);
+        await _settler.ReconcileAsync(locked: false, Token);
         Stands((Pending with { State = RedirectState.Active }).ToJson());
-        await _settler.TurnAsync(locked: false, Token);
+        await _settler.ReconcileAsync(locked: false, Token);
 
         Assert.Empty(_server.ReceivedCalls());
         Assert.Empty(_written);

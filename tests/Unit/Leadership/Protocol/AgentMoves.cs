@@ -7,7 +7,7 @@ using PgCluster.Engine.Nodes;
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
 /// <summary>An agent looks, <see cref="NodeRule"/> decides, and the agent does it.</summary>
-internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Seat seat, ListKeeper keeper) : IProtocolMoves
+internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Lease seat, ListKeeper keeper) : IProtocolMoves
 {
     public IEnumerable<Move> Enabled(ProtocolState s, ProtocolNode n)
     {
@@ -88,7 +88,7 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Seat
         return new NodeSituation(n.Name, Servers.Status(s, n))
         {
             Leader = LeaderOf(s, n),
-            HoldsSeat = seat.IsHeld(s, n),
+            HoldsLease = seat.IsHeld(s, n),
             LeaderIsPrimary = leader >= 0 && leader != n.Index && (store.ReportedPrimaries & (1 << leader)) != 0,
             LeaderStreams = leader >= 0 && leader != n.Index && s.Nodes[leader].Server == NodeState.Running,
             LastLeader = store.Last,
@@ -127,11 +127,11 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Seat
     }
 
     private static bool Speaks(NodeSituation situation, ProtocolNode n) =>
-        situation is { HoldsSeat: true, Server: { Role: NodeRole.Primary, State: NodeState.Running } } && n.Lease != 0;
+        situation is { HoldsLease: true, Server: { Role: NodeRole.Primary, State: NodeState.Running } } && n.Lease != 0;
 
     private void Look(ProtocolState s, ProtocolNode n, int look)
     {
-        Seat.EnsureGuard(s, n);
+        Lease.EnsureGuard(s, n);
         n.Enforced = Enforced(s, n);
         var situation = Situation(s, n, look);
         var isPrimary = situation.Server is { Role: NodeRole.Primary, State: NodeState.Running };
@@ -173,8 +173,8 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Seat
             case NodeAction.Recover:
                 Lead(s, n, n.Purpose, server);
                 break;
-            case NodeAction.HandOver:
-                Seat.Release(s, n);
+            case NodeAction.ReleaseLeadership:
+                Lease.Release(s, n);
                 break;
             case NodeAction.FinishTakeover when seat.IsHeld(s, n):
                 n.Doing = AgentActivity.Taken;
@@ -194,7 +194,7 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Seat
             case NodeAction.Fence or NodeAction.StepAside:
                 n.StoppedByAgent = true;
                 Servers.Stop(n, NodeState.Stopped);
-                Seat.Release(s, n);
+                Lease.Release(s, n);
                 break;
             case NodeAction.Abandon when store.Operation is { State: DecisionState.Running } running:
                 store.Decide(running with { State = DecisionState.Abandoned });
@@ -219,10 +219,10 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Seat
             return;
         }
 
-        if (n.Purpose == NodeAction.Recover && CrashRule.HandsOver(config, config.Nodes[n.Index], s.Store.Policy, LastAsPrimary(n), []))
+        if (n.Purpose == NodeAction.Recover && CrashRule.ReleasesLeadership(config, config.Nodes[n.Index], s.Store.Policy, LastAsPrimary(n), []))
         {
             Servers.Stop(n, NodeState.Crashed);
-            Seat.Release(s, n);
+            Lease.Release(s, n);
             return;
         }
 

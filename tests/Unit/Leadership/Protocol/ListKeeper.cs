@@ -21,7 +21,7 @@ internal sealed class ListKeeper(ProtocolSetup setup, ClusterConfig config)
     }
 
     /// <summary>One look of a leader at its list, and what it says in the store. What is to be enforced then is left to <see cref="Enforce"/>.</summary>
-    public void Speak(ProtocolState s, ProtocolNode n, PostgresStatus server, int look, Seat seat)
+    public void Speak(ProtocolState s, ProtocolNode n, PostgresStatus server, int look, Lease seat)
     {
         n.SynchronousSeen = Synchronous(server);
         var step = Next(s, n, server, look);

@@ -5,7 +5,7 @@ using PgCluster.Engine.Nodes;
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
 /// <summary>Planned failovers: a client that may die at any moment, and what the two agents do about it then.</summary>
-internal sealed class PlanMoves(ProtocolSetup setup, Seat seat, AgentMoves agents, ListKeeper keeper) : IProtocolMoves
+internal sealed class PlanMoves(ProtocolSetup setup, Lease seat, AgentMoves agents, ListKeeper keeper) : IProtocolMoves
 {
     public IEnumerable<Move> Enabled(ProtocolState s, ProtocolNode n)
     {
@@ -123,7 +123,7 @@ internal sealed class PlanMoves(ProtocolSetup setup, Seat seat, AgentMoves agent
     {
         (n.Role, n.Upstream, n.StoppedFor) = (NodeRole.Standby, ProtocolModel.Index(s.Store.Operation!.Target), null);
         Servers.Start(n);
-        Seat.Release(s, n);
+        Lease.Release(s, n);
     }
 
     private void Settle(ProtocolState s, ProtocolNode n)

@@ -19,7 +19,7 @@ namespace PgCluster.Tests.Unit.Leadership.Protocol;
 internal sealed class ProtocolModel
 {
     private readonly ProtocolSetup _setup;
-    private readonly Seat _seat;
+    private readonly Lease _leaderLease;
     private readonly IProtocolMoves[] _moves;
 
     public ProtocolModel(ProtocolSetup setup)
@@ -34,13 +34,13 @@ internal sealed class ProtocolModel
             })],
         };
         _setup = setup;
-        _seat = new Seat(setup);
+        _leaderLease = new Lease(setup);
         var keeper = new ListKeeper(setup, config);
-        var agents = new AgentMoves(setup, config, _seat, keeper);
+        var agents = new AgentMoves(setup, config, _leaderLease, keeper);
         _moves =
         [
-            new TimeMoves(setup, _seat), new SeatMoves(setup, _seat), agents, new VoteMoves(setup, _seat, keeper), new ServerMoves(setup), new PersonMoves(setup),
-            new FaultMoves(setup), new PlanMoves(setup, _seat, agents, keeper),
+            new TimeMoves(setup, _leaderLease), new SeatMoves(setup, _leaderLease), agents, new VoteMoves(setup, _leaderLease, keeper), new ServerMoves(setup), new PersonMoves(setup),
+            new FaultMoves(setup), new PlanMoves(setup, _leaderLease, agents, keeper),
         ];
     }
 
@@ -69,7 +69,7 @@ internal sealed class ProtocolModel
         store.Beat(1, s.Now);
         s.Serial = 2;
         s.CommittedTerms = [1];
-        _seat.Arm(a, s.Now);
+        _leaderLease.Arm(a, s.Now);
         return s;
     }
 

@@ -21,7 +21,7 @@ internal sealed class ProtocolStore
     /// <summary>The term that beats, when its latest beat came, and the key's revision.</summary>
     public int BeatTerm { get; set; }
 
-    public int BeatAt { get; set; }
+    public int HeartbeatAt { get; set; }
 
     public int BeatRevision { get; set; }
 
@@ -46,9 +46,9 @@ internal sealed class ProtocolStore
 
     public int LeaderIndex => Leader is null ? -1 : ProtocolModel.Index(Leader.Node);
 
-    public StoreBallot Read() => new(Leader, LeaderRevision, BeatTerm, BeatAt, BeatRevision, Last, LastRevision, Operation, OperationRevision, Policy, PolicyRevision);
+    public StoreBallot Read() => new(Leader, LeaderRevision, BeatTerm, HeartbeatAt, BeatRevision, Last, LastRevision, Operation, OperationRevision, Policy, PolicyRevision);
 
-    public void Beat(int term, int now) => (BeatTerm, BeatAt, BeatRevision) = (term, now, ++Revision);
+    public void Beat(int term, int now) => (BeatTerm, HeartbeatAt, BeatRevision) = (term, now, ++Revision);
 
     public void Decide(OperationDecision operation) => (Operation, OperationRevision) = (operation, ++Revision);
 

@@ -6,7 +6,7 @@ using PgCluster.Engine.Nodes;
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
 /// <summary>An agent's hold of the leadership and its guard, as <see cref="LeaderLease"/> keeps them.</summary>
-internal sealed class Seat(ProtocolSetup setup)
+internal sealed class Lease(ProtocolSetup setup)
 {
     /// <summary>From that age of its latest renewal on a node must not rely on its hold.</summary>
     public int Limit(ProtocolNode n) => setup.Real(n.Guarded ? ProtocolClock.StopAfter : ProtocolClock.TimeToLive);

@@ -3,7 +3,7 @@ using PgCluster.Engine.Nodes;
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
 /// <summary>The lease of a leader: it is renewed, or lost; and the take by which it begins.</summary>
-internal sealed class SeatMoves(ProtocolSetup setup, Seat seat) : IProtocolMoves
+internal sealed class SeatMoves(ProtocolSetup setup, Lease seat) : IProtocolMoves
 {
     public IEnumerable<Move> Enabled(ProtocolState s, ProtocolNode n)
     {
@@ -76,7 +76,7 @@ internal sealed class SeatMoves(ProtocolSetup setup, Seat seat) : IProtocolMoves
                 n.SteppingDown = 0;
                 if (!setup.Rules.StepDownEndsItsOwnTerm || n.Term == n.LostTerm || n.Lease == 0)
                 {
-                    Seat.Release(s, n);
+                    Lease.Release(s, n);
                 }
 
                 return true;
@@ -133,7 +133,7 @@ internal sealed class SeatMoves(ProtocolSetup setup, Seat seat) : IProtocolMoves
         if (n.Guarded && s.Now - n.RenewedAt < seat.Limit(n))
         {
             seat.Arm(n, n.RenewedAt);
-            Seat.EnsureGuard(s, n);
+            Lease.EnsureGuard(s, n);
         }
     }
 }

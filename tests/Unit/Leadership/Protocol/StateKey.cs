@@ -20,7 +20,7 @@ internal static class StateKey
         var store = s.Store;
         var beats = store.Leader?.Term == store.BeatTerm.ToString(CultureInfo.InvariantCulture);
         void Add(FormattableString more) => text.Append(more.ToString(CultureInfo.InvariantCulture));
-        Add($"{store.Leader?.Node},{store.Leader?.Timeline},{store.Leader?.YieldsTo}|{Left(store.LeaderLease)},{Math.Min(s.Now - store.BeatAt, ProtocolClock.TimeToLive)},{beats}|{store.Last?.Node},{store.Last?.Timeline},{store.Last?.Lsn},{store.Last?.Unguarded}{store.Last?.Left is null}|");
+        Add($"{store.Leader?.Node},{store.Leader?.Timeline},{store.Leader?.YieldsTo}|{Left(store.LeaderLease)},{Math.Min(s.Now - store.HeartbeatAt, ProtocolClock.TimeToLive)},{beats}|{store.Last?.Node},{store.Last?.Timeline},{store.Last?.Lsn},{store.Last?.Unguarded}{store.Last?.Left is null}|");
         Add($"{store.Operation?.Id},{store.Operation?.State},{store.Operation?.From},{store.Operation?.Target}|{store.Lock != 0}{s.Plans}{s.StoppedAt}|{store.ReportedPrimaries}|{store.Suspended}{s.Suspensions}|");
         Add($"{s.Commits}/{s.Faults}/{s.PeerCuts}/{s.Acknowledged}/{s.Told}|");
         foreach (var policy in store.Policy?.InForce ?? [])
@@ -59,7 +59,7 @@ internal static class StateKey
         string Left(int lease) => store.Leases.TryGetValue(lease, out var end) ? Math.Max(0, end - s.Now).ToString(CultureInfo.InvariantCulture) : "x";
 
         string Fresh(StoreBallot b) =>
-            $"{b.LeaderRevision == store.LeaderRevision}{b.BeatRevision == store.BeatRevision}{Math.Min(s.Now - b.BeatAt, ProtocolClock.TimeToLive)}{b.LastRevision == store.LastRevision}{b.OperationRevision == store.OperationRevision}{b.PolicyRevision == store.PolicyRevision}";
+            $"{b.LeaderRevision == store.LeaderRevision}{b.BeatRevision == store.BeatRevision}{Math.Min(s.Now - b.HeartbeatAt, ProtocolClock.TimeToLive)}{b.LastRevision == store.LastRevision}{b.OperationRevision == store.OperationRevision}{b.PolicyRevision == store.PolicyRevision}";
 
         int Rank(int serving) => serving == 0 ? 0 : s.Nodes.Count(n => n.Serving != 0 && n.Serving <= serving);
     }

@@ -3,7 +3,7 @@ using PgCluster.Engine.Nodes;
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
 /// <summary>Time passes up to whatever it brings next; leases end, guards kill.</summary>
-internal sealed class TimeMoves(ProtocolSetup setup, Seat seat) : IProtocolMoves
+internal sealed class TimeMoves(ProtocolSetup setup, Lease seat) : IProtocolMoves
 {
     public IEnumerable<Move> Enabled(ProtocolState s, ProtocolNode n)
     {
@@ -14,7 +14,7 @@ internal sealed class TimeMoves(ProtocolSetup setup, Seat seat) : IProtocolMoves
 
         var next = s.Store.Leases.Values
             .Concat(s.Nodes.Select(m => m.GuardAt))
-            .Concat(s.Store.Leader is null ? [] : [s.Store.BeatAt + setup.KillAfter, s.Store.BeatAt + ProtocolClock.TimeToLive])
+            .Concat(s.Store.Leader is null ? [] : [s.Store.HeartbeatAt + setup.KillAfter, s.Store.HeartbeatAt + ProtocolClock.TimeToLive])
             .Concat(s.Nodes.Where(m => m is { Lease: not 0, Lost: false }).SelectMany(m => new[] { m.RenewedAt + (ProtocolClock.TimeToLive / 3), m.RenewedAt + seat.Limit(m) }))
             .Where(at => at > s.Now).Select(at => at - s.Now).DefaultIfEmpty().Min();
         if (next > 0)
@@ -53,7 +53,7 @@ internal sealed class TimeMoves(ProtocolSetup setup, Seat seat) : IProtocolMoves
             }
             else
             {
-                Seat.Kill(n);
+                Lease.Kill(n);
             }
         }
     }

@@ -6,7 +6,7 @@ using PgCluster.Engine.Nodes;
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
 /// <summary>An election: votes come in, any number of them in any order, and <see cref="ElectionRule"/> says who wins.</summary>
-internal sealed class VoteMoves(ProtocolSetup setup, Seat seat, ListKeeper keeper) : IProtocolMoves
+internal sealed class VoteMoves(ProtocolSetup setup, Lease seat, ListKeeper keeper) : IProtocolMoves
 {
     public IEnumerable<Move> Enabled(ProtocolState s, ProtocolNode n)
     {

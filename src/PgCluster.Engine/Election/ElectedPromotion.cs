@@ -14,7 +14,7 @@ namespace PgCluster.Engine.Election;
 /// <param name="self">The winner.</param>
 /// <param name="began">When the election began.</param>
 /// <param name="clock">The same as a timestamp.</param>
-internal sealed class Takeover(
+internal sealed class ElectedPromotion(
     PoolerConnections contacts, ClusterConfig config, TimeProvider time, NodeConfig self, DateTimeOffset began, long clock)
 {
     // A pooler on a host that is lost does not answer, and the next attempt must not wait for it.
