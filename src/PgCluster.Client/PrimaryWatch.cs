@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.State;
 using PgCluster.Engine.Store;

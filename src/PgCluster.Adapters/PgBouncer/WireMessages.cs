@@ -1,12 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using System.Net;
-using System.Net.Security;
-using System.Net.Sockets;
-using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Text;
-using PgCluster.Adapters.Grpc;
 
 namespace PgCluster.Adapters.PgBouncer;
 

@@ -1,10 +1,7 @@
 using System.Globalization;
-using System.Text.Json;
-using Microsoft.Extensions.Logging;
 using Npgsql;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Switchover;
 
 namespace PgCluster.Adapters.Postgres;
 

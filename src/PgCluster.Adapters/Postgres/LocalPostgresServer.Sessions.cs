@@ -1,10 +1,5 @@
 using System.Globalization;
 using System.Text.Json;
-using Microsoft.Extensions.Logging;
-using Npgsql;
-using PgCluster.Adapters.Process;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Switchover;
 
 namespace PgCluster.Adapters.Postgres;
 

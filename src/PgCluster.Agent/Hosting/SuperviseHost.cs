@@ -1,19 +1,15 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.Pacemaker;
-using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Agent.Services;
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
-using PgCluster.Engine.Health;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Pacemaker;
-using PgCluster.Protos.Pgcm;
-using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Hosting;
 

@@ -1,8 +1,5 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Maintenance;
-using PgCluster.Engine.Membership;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.State;
 using PgCluster.Engine.Store;

@@ -1,6 +1,5 @@
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.State;
 using PgCluster.Engine.Store;

@@ -74,6 +74,14 @@ internal sealed class NodeContext : AgentContext
     /// <summary>Makes one move, atomically: a lost lease stops the server without waiting for the gate.</summary>
     public void Intend(Func<ServerIntent, ServerIntent> move) => ImmutableInterlocked.Update(ref _intent, move);
 
+    /// <summary>Lets clients wait for the leader after this term.</summary>
+    public PromotionPause BeginPause(string term)
+    {
+        var pause = new PromotionPause(Contacts, Config, Time, term, $"agent of {Self.Name}");
+        pause.Begin();
+        return pause;
+    }
+
     public override void LogFailure(PgClusterException error) => NodeLog.RoundFailed(Logger, error.Reason, error.Message);
 
     public override void LogDefect(Exception error) => NodeLog.Defect(Logger, error);

@@ -175,12 +175,7 @@ internal sealed class NodeLeader
     }
 
     /// <summary>Lets clients wait for whoever leads after this term.</summary>
-    public PromotionPause BeginPause(string term)
-    {
-        var pause = new PromotionPause(_node.Contacts, _node.Config, _node.Time, term, $"agent of {_node.Self.Name}");
-        pause.Begin();
-        return _pause = pause;
-    }
+    public PromotionPause BeginPause(string term) => _pause = _node.BeginPause(term);
 
     /// <summary>Forgets a pause of this node's: the takeover that is under way has its own, of the same id.</summary>
     public void LeavePause() => _pause = null;

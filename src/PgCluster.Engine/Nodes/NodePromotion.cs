@@ -118,8 +118,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
     public Func<Task> BeginPause(LeaderRecord leader)
     {
         NodeLog.Suspected(_node.Logger, leader.Node);
-        var pause = new PromotionPause(_node.Contacts, _node.Config, _node.Time, leader.Term, $"agent of {_node.Self.Name}");
-        pause.Begin();
+        var pause = _node.BeginPause(leader.Term);
         return () => pause.EndAsync(null, CancellationToken.None);
     }
 
@@ -207,8 +206,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
             if (situation.Leader is { } before && before.Term != _node.Lease.Term)
             {
                 // Nor did that agent live to let the clients go on. Beside the looks: a pooler may be gone.
-                var pause = new PromotionPause(_node.Contacts, _node.Config, _node.Time, before.Term, $"agent of {_node.Self.Name}");
-                pause.Begin();
+                var pause = _node.BeginPause(before.Term);
                 _ = pause.EndAsync(new PoolerTarget(new PrimaryAddress(_node.Self.Host, _node.Self.Port)), cancellationToken);
             }
 

@@ -2,7 +2,6 @@ using System.Globalization;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Rejoin;
 using PgCluster.Engine.State;
-using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Nodes;
 

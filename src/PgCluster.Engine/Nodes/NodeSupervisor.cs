@@ -3,7 +3,6 @@ using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Maintenance;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.Roles;
 using PgCluster.Engine.Store;
@@ -45,19 +44,7 @@ public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     private Task _election = Task.CompletedTask;
     private Task _following = Task.CompletedTask;
 
-    /// <summary>Makes the agent of node <paramref name="self"/>; it takes over neither the server's nor the store's disposal.</summary>
-    /// <param name="self">The node.</param>
-    /// <param name="membership">Its cluster, and whether that still has the nodes it had.</param>
-    /// <param name="server">Its PostgreSQL.</param>
-    /// <param name="store">Where the cluster agrees.</param>
-    /// <param name="peers">The other agents, and the keepers.</param>
-    /// <param name="consensus">What the observers agree on.</param>
-    /// <param name="guard">What ends the server when this process cannot.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="logger">The log.</param>
-    /// <param name="version">Version of the agent, for its report.</param>
-    /// <param name="machine">Name of the machine it runs on, for its report.</param>
-    /// <param name="hook">What is run after every round of the role loop; null for nothing.</param>
+    /// <summary>Makes the agent of <paramref name="self"/>. <paramref name="guard"/> ends the server when this process cannot; <paramref name="hook"/> runs after every round of the role loop.</summary>
     public NodeSupervisor(
         NodeConfig self, ClusterMembership membership, IPostgresServer server, IClusterStore store, IClusterPeers peers, HealthWatch consensus, ILeaderGuard guard,
         TimeProvider time, ILogger<NodeSupervisor> logger, string version, string machine, IRoleHook? hook = null)

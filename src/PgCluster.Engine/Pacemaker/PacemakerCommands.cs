@@ -1,6 +1,5 @@
 using System.Globalization;
 using PgCluster.Engine.Access;
-using PgCluster.Engine.Membership;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Rejoin;
 using PgCluster.Engine.Topology;

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Maintenance;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Switchover;
@@ -21,17 +20,7 @@ public sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
     private readonly RedirectSettler _redirects;
     private bool _cleanedUp;
 
-    /// <summary>Makes the agent of node <paramref name="self"/>; it takes over neither the server's nor the store's disposal.</summary>
-    /// <param name="self">The node.</param>
-    /// <param name="config">Its cluster.</param>
-    /// <param name="server">Its PostgreSQL, which Pacemaker starts and stops.</param>
-    /// <param name="servers">Asks those of other nodes.</param>
-    /// <param name="pacemaker">Pacemaker on this machine.</param>
-    /// <param name="store">Where the cluster agrees.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="logger">The log.</param>
-    /// <param name="version">Version of the agent, for its report.</param>
-    /// <param name="machine">Name of the machine it runs on, for its report.</param>
+    /// <summary>Makes the agent of <paramref name="self"/>; <paramref name="servers"/> asks the servers of other nodes.</summary>
     public PacemakerSupervisor(
         NodeConfig self, ClusterConfig config, IPostgresServer server, IServerProbe servers, IPacemaker pacemaker, IClusterStore store, TimeProvider time, ILogger<PacemakerSupervisor> logger, string version, string machine)
     {

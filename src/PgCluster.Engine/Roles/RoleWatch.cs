@@ -1,7 +1,4 @@
-using Microsoft.Extensions.Logging;
-using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Roles;
 

@@ -81,7 +81,7 @@ public sealed class NodeCommandsTests : IAsyncDisposable
         _server.ProbeAsync(Arg.Any<CancellationToken>()).Returns(new PostgresStatus { State = NodeState.Stopped, Role = NodeRole.Primary, Timeline = 1 });
         _server.StartAsync(Arg.Any<CancellationToken>()).Returns(Task.FromException(new IOException("No space left on device")), Task.CompletedTask);
 
-        _agent.Commands.ArmReturnTimer(Operation.Id, Expiry);
+        _agent.Commands.ArmReturnTimer(Operation.Id, null, Expiry);
         await _time.WhenTimerAsync(Expiry);
         _time.Advance(Expiry);
         await _time.WhenTimerAsync(Config.Agent.KeyRetryInterval);
