@@ -108,8 +108,8 @@ async Task<Round> MoveOursAsync(ClusterConnection cluster, PlaygroundInfo playgr
 {
     var request = new FailoverRequest { Why = "bench", Actor = "bench" };
     await using var meter = await StartAsync(playground);
-    var plan = await cluster.PlanFailoverAsync(request, token);
-    var operation = await cluster.RunFailoverAsync(plan, request, null, token);
+    var failover = await cluster.PrepareAsync(request, token);
+    var operation = await failover.RunAsync(null, token);
     if (operation.Outcome != OperationOutcome.Succeeded)
     {
         throw new InvalidOperationException($"the failover {operation.Outcome}: {operation.Error}\n{string.Join('\n', operation.Steps)}");

@@ -95,8 +95,7 @@ internal static class FaultCatalogue
     {
         var request = new FailoverRequest { Why = "fault suite", Actor = "fault suite" };
         scene.Done("planned failover");
-        var report = await scene.Cluster.Client.RunFailoverAsync(
-            await scene.Cluster.Client.PlanFailoverAsync(request, scene.Token), request, null, scene.Token);
+        var report = await (await scene.Cluster.Client.PrepareAsync(request, scene.Token)).RunAsync(null, scene.Token);
         if (report.Outcome != OperationOutcome.Succeeded)
         {
             throw new InvalidOperationException($"the failover {report.Outcome}: {report.Error}");

@@ -32,7 +32,7 @@ try
         {
             var roles = await hosts.WaitUntilSoundAsync(patience, token);
             var (old, next) = (roles.Primary!.Node.Name, roles.Synchronous!.Node.Name);
-            await UntilAsync(async () => (await cluster.PlanFailoverAsync(new FailoverRequest(), token)).Steps.Count > 0);
+            await UntilAsync(async () => ((await cluster.PrepareAsync(new FailoverRequest(), token)).Plan).Steps.Count > 0);
             await using var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = hosts.ClientUri, Writers = arguments["writers"] }, token);
             await Task.Delay(TimeSpan.FromSeconds(2), token);
             var operation = isOurs ? await MoveOursAsync(cluster) : await MoveByHandAsync(hosts, old, next);
@@ -94,7 +94,7 @@ return harm == 0 ? 0 : 1;
 async Task<OperationReport?> MoveOursAsync(ClusterConnection cluster)
 {
     var request = new FailoverRequest { Why = "bench", Actor = "bench" };
-    var operation = await cluster.RunFailoverAsync(await cluster.PlanFailoverAsync(request, token), request, null, token);
+    var operation = await (await cluster.PrepareAsync(request, token)).RunAsync(null, token);
     return operation.Outcome == OperationOutcome.Succeeded
         ? operation
         : throw new InvalidOperationException($"the failover {operation.Outcome}: {operation.Error}\n{string.Join('\n', operation.Steps)}");

@@ -207,8 +207,7 @@ async Task<SwitchoverClient> DefineAsync(Site source, Site target, SwitchoverEng
 
 async Task<OperationReport> MoveAsync(SwitchoverClient switchover, ClusterConnection? cluster, bool rollback, IOperationObserver? observer)
 {
-    var plan = await switchover.PlanAsync(null, rollback, token);
-    var report = await switchover.RunAsync(plan, cluster, "bench", "bench", observer, null, token);
+    var report = await (await switchover.PrepareAsync(new(rollback, "bench", "bench") { Cluster = () => cluster }, token)).RunAsync(observer, token);
     return report.Outcome == OperationOutcome.Succeeded
         ? report
         : throw new InvalidOperationException($"the switchover {report.Outcome}: {report.Error}\n{string.Join('\n', report.Steps)}");

@@ -57,6 +57,11 @@ try
         // A daemon hears signals itself. The parser would end it two seconds after the first, in the middle of its handover or drain.
         configuration.ProcessTerminationTimeout = null;
     }
+    else if (parsed.CommandResult.Command.Options.Contains(OperationCommand.DryRun))
+    {
+        // An operation that is asked to stop undoes its steps, or goes on past its point of no return. Its own budgets end it.
+        configuration.ProcessTerminationTimeout = Timeout.InfiniteTimeSpan;
+    }
 
     var code = await parsed.InvokeAsync(configuration).ConfigureAwait(false);
     return parsed.Action is ParseErrorAction ? ExitCodes.Usage : code;

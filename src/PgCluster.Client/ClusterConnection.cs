@@ -3,16 +3,13 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters;
 using PgCluster.Adapters.Etcd;
-using PgCluster.Adapters.Grpc;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Election;
 using PgCluster.Engine.Events;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Maintenance;
 using PgCluster.Engine.Membership;
-using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Readiness;
@@ -26,7 +23,7 @@ namespace PgCluster.Client;
 /// An open cluster: everything cmdlets and the command line do goes through here. Safe for any number of calls at a time. Errors are
 /// <see cref="PgClusterException"/>.
 /// </summary>
-public sealed class ClusterConnection : IAsyncDisposable
+public sealed partial class ClusterConnection : IAsyncDisposable
 {
     /// <summary>A node that failed this often within that time is not read from.</summary>
     private const int ErrorThreshold = 3;
@@ -136,67 +133,6 @@ public sealed class ClusterConnection : IAsyncDisposable
     public async Task<IReadOnlyList<string>> GetNodeNamesAsync(CancellationToken cancellationToken) =>
         [.. (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Config.Nodes.Select(n => n.Name)];
 
-    /// <summary>
-    /// Each node's health in three views: looked at now by this caller, agreed on by the observers, decided by an administrator. Waits until each observer has written
-    /// again, at most two of their rounds. Without the store the consensus is Unknown.
-    /// </summary>
-    public async Task<IReadOnlyList<NodeHealth>> GetNodeHealthAsync(CancellationToken cancellationToken)
-    {
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        var looking = site.Prober.ProbeAllAsync(cancellationToken);
-        var reading = ReadConsensusAsync(site, cancellationToken);
-        var suspended = site.Observer.SuspendedAsync(cancellationToken);
-        await Task.WhenAll(looking, reading, suspended).ConfigureAwait(false);
-        return HealthRows.Nodes(site.Config, await looking.ConfigureAwait(false), await reading.ConfigureAwait(false), await suspended.ConfigureAwait(false));
-    }
-
-    /// <summary>Who has a vote on the nodes' health, how many are needed and who is missing.</summary>
-    /// <exception cref="PgClusterException">The store does not answer.</exception>
-    public async Task<QuorumStatus> GetQuorumAsync(CancellationToken cancellationToken)
-    {
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        return HealthRows.Quorum(site.Config, await site.Health.ReadAsync(cancellationToken).ConfigureAwait(false));
-    }
-
-    /// <summary>
-    /// A node to read from, see <see cref="ReadRouter"/>. It is healthy here when three looks in a row find it well; one whose looks failed three times within a minute, as
-    /// seen by this connection, is avoided. Without any limit asked for, failover.max_lag holds.
-    /// </summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.NoSuitableNode"/>, saying of each node why not.</exception>
-    public async Task<SyncedNode> FindReadNodeAsync(ReadRequest request, CancellationToken cancellationToken)
-    {
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        if (request is { MaxLagBytes: null, MaxLag: null, PastLsn: null })
-        {
-            request = request with { MaxLagBytes = site.Config.Failover.MaxLag };
-        }
-
-        var suspended = site.Observer.SuspendedAsync(cancellationToken);
-        var last = site.Observer.LastLeaderAsync(cancellationToken);
-        var trackers = site.Config.Nodes.ToDictionary(n => n.Name, n => new NodeHealthTracker(n.Name, _time), StringComparer.Ordinal);
-        for (var look = 0; look < NodeHealthTracker.Threshold; look++)
-        {
-            // Who failed is not asked again: a dead host costs the budget once.
-            foreach (var probe in await site.Prober.ProbeAsync(site.Config.Nodes.Where(n => trackers[n.Name].State == HealthState.Unknown), cancellationToken).ConfigureAwait(false))
-            {
-                trackers[probe.Node].Record(probe);
-                if (!probe.Success)
-                {
-                    _errors.Record(probe.Node, NodeErrorKind.Read);
-                }
-            }
-        }
-
-        var rows = site.Observer.Combine(
-            [.. site.Config.Nodes.Select(n => (n, trackers[n.Name].Last?.Report, trackers[n.Name].Last?.Detail ?? ""))], await suspended.ConfigureAwait(false));
-        var end = WalEnd.Of([.. rows.Select(r => r.Postgres).OfType<PostgresStatus>()], await last.ConfigureAwait(false));
-        return ReadRouter.Choose(
-            site.Config.Name,
-            [.. rows.Select(r => new ReadCandidate(end.Measure(r), trackers[r.Name].State, _errors.IsOpen(r.Name), trackers[r.Name].Last?.Detail ?? ""))],
-            request,
-            Random.Shared.Next);
-    }
-
     /// <summary>Every pooler, configured or registered; one that does not answer is a row with a state.</summary>
     public async Task<IReadOnlyList<PoolerInfo>> GetPoolersAsync(CancellationToken cancellationToken) =>
         [.. (await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Observer.ObservePoolersAsync(cancellationToken).ConfigureAwait(false)).Select(p => p.Pooler)];
@@ -249,100 +185,9 @@ public sealed class ClusterConnection : IAsyncDisposable
     public Task<PoolerRestart> RestartPoolerAsync(PoolerInfo pooler, bool mayDrop, CancellationToken cancellationToken) =>
         _sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).RestartAsync(mayDrop, planOnly: false, cancellationToken);
 
-    /// <summary>What a failover would do and whether it may; changes nothing. The plan has steps exactly when it may run.</summary>
-    public async Task<OperationPlan> PlanFailoverAsync(FailoverRequest request, CancellationToken cancellationToken)
-    {
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        var assessment = await site.Failover.AssessAsync(_sites.Meant(request), cancellationToken).ConfigureAwait(false);
-        return DataLossCheck.Restrict(assessment.Plan, site.Config, CertificateNames.Read(_file.Tls.CertFile));
-    }
-
-    /// <summary>Runs a plan of <see cref="PlanFailoverAsync"/>; what goes wrong in its steps is in the report.</summary>
-    /// <exception cref="PgClusterException">The plan may not run; nothing was changed.</exception>
-    public async Task<OperationReport> RunFailoverAsync(
-        OperationPlan plan, FailoverRequest request, IOperationObserver? observer, CancellationToken cancellationToken)
-    {
-        if (FailoverAssessment.RefusalOf(plan) is { } refusal)
-        {
-            throw refusal;
-        }
-
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        return await site.Failover.RunAsync(plan, _sites.Meant(request), observer, cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <summary>How a node would come back as a standby of the leader, and what that costs; changes nothing. The plan has steps exactly when it may run.</summary>
-    /// <exception cref="PgClusterException">The node's agent could not find out, and why.</exception>
-    public async Task<RepairPlan> PlanRepairAsync(RepairRequest request, CancellationToken cancellationToken) =>
-        await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Repair.PlanAsync(_sites.Meant(request), cancellationToken).ConfigureAwait(false);
-
-    /// <summary>Runs a plan of <see cref="PlanRepairAsync"/>; what goes wrong in its steps is in the report.</summary>
-    /// <exception cref="PgClusterException">The plan may not run, or there is nothing to repair; nothing was changed.</exception>
-    public async Task<OperationReport> RunRepairAsync(RepairPlan plan, RepairRequest request, IOperationObserver? observer, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(plan);
-        if (RefusalOf(plan.Operation) is { } refusal)
-        {
-            throw refusal;
-        }
-
-        if (plan.Operation.Steps.Count == 0)
-        {
-            throw new PgClusterException(Reason.InvalidArgument, $"{plan.Name} needs no repair: {plan.Why}") { Target = plan.Name };
-        }
-
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        return await site.Repair.RunAsync(plan, _sites.Meant(request), observer, cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <summary>Which nodes would be restarted, in which order and why; changes nothing. The plan has steps exactly when it may run and there is something to do.</summary>
-    public async Task<OperationPlan> PlanRestartAsync(RestartRequest request, CancellationToken cancellationToken) =>
-        await (await OwnSiteAsync("a restart of its servers", cancellationToken).ConfigureAwait(false)).Restart.PlanAsync(_sites.Meant(request), cancellationToken).ConfigureAwait(false);
-
-    /// <summary>Runs a plan of <see cref="PlanRestartAsync"/>; what goes wrong in its steps is in the report.</summary>
-    /// <exception cref="PgClusterException">The plan may not run, or there is nothing to restart; nothing was changed.</exception>
-    public async Task<OperationReport> RunRestartAsync(OperationPlan plan, RestartRequest request, IOperationObserver? observer, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(plan);
-        if (RefusalOf(plan) is { } refusal)
-        {
-            throw refusal;
-        }
-
-        if (plan.Steps.Count == 0)
-        {
-            throw new PgClusterException(Reason.InvalidArgument, "there is nothing to restart") { Target = plan.Cluster };
-        }
-
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        return await site.Restart.RunAsync(plan, request, observer, cancellationToken).ConfigureAwait(false);
-    }
-
     /// <summary>The daemons of the cluster: those of every machine whose agent, or whose proxy with an address, answers. Silent has an error for each that does not.</summary>
     public async Task<(IReadOnlyList<ClusterDaemon> Daemons, IReadOnlyList<PgClusterException> Silent)> GetDaemonsAsync(CancellationToken cancellationToken) =>
         await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Daemons.ListAsync(cancellationToken).ConfigureAwait(false);
-
-    /// <summary>Which daemons would be followed by new processes, and in which order; changes nothing. The plan has steps exactly when it may run and there is one.</summary>
-    public async Task<OperationPlan> PlanDaemonUpgradeAsync(DaemonUpgradeRequest request, CancellationToken cancellationToken) =>
-        await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Daemons.PlanUpgradeAsync(request, cancellationToken).ConfigureAwait(false);
-
-    /// <summary>Runs a plan of <see cref="PlanDaemonUpgradeAsync"/>; what goes wrong in its steps is in the report.</summary>
-    /// <exception cref="PgClusterException">The plan may not run, or there is no daemon to follow; nothing was changed.</exception>
-    public async Task<OperationReport> RunDaemonUpgradeAsync(OperationPlan plan, DaemonUpgradeRequest request, IOperationObserver? observer, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(plan);
-        if (RefusalOf(plan) is { } refusal)
-        {
-            throw refusal;
-        }
-
-        if (plan.Steps.Count == 0)
-        {
-            throw new PgClusterException(Reason.InvalidArgument, "there is no daemon to follow") { Target = plan.Cluster };
-        }
-
-        return await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Daemons.UpgradeAsync(plan, request, observer, cancellationToken).ConfigureAwait(false);
-    }
 
     /// <summary>Starts a daemon's program to see whether it could take over from it; the daemon goes on.</summary>
     public async Task<DaemonRehearsal> RehearseDaemonAsync(ClusterDaemon daemon, CancellationToken cancellationToken) =>
@@ -359,34 +204,13 @@ public sealed class ClusterConnection : IAsyncDisposable
     public async Task StopDaemonAsync(ClusterDaemon daemon, TimeSpan? drain, TimeSpan timeout, CancellationToken cancellationToken) =>
         await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Daemons.StopAsync(daemon, drain, timeout, cancellationToken).ConfigureAwait(false);
 
-    /// <summary>What taking a node out of service would do, and whether it may; changes nothing. The plan has steps exactly when it may run.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
-    public async Task<OperationPlan> PlanNodeSuspensionAsync(NodeSuspensionRequest request, CancellationToken cancellationToken) =>
-        await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Suspension.PlanAsync(_sites.Meant(request), cancellationToken).ConfigureAwait(false);
-
-    /// <summary>
-    /// Runs a plan of <see cref="PlanNodeSuspensionAsync"/>; what goes wrong in its steps is in the report, and then there is no suspension.
-    /// </summary>
-    /// <exception cref="PgClusterException">The plan may not run; nothing was changed.</exception>
-    public async Task<(OperationReport Report, NodeSuspension? Suspension)> RunNodeSuspensionAsync(
-        OperationPlan plan, NodeSuspensionRequest request, IOperationObserver? observer, CancellationToken cancellationToken)
-    {
-        if (RefusalOf(plan) is { } refusal)
-        {
-            throw refusal;
-        }
-
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        return await site.Suspension.RunAsync(plan, _sites.Meant(request), observer, cancellationToken).ConfigureAwait(false);
-    }
-
     /// <summary>Puts a node back into service; what it was suspended for, or null when it was in service.</summary>
     /// <param name="node">The node.</param>
     /// <param name="actor">user@host of who asks.</param>
     /// <param name="cancellationToken">Ends the call.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, or why the store does not do it.</exception>
     public async Task<NodeSuspension?> ResumeNodeAsync(string node, string actor, CancellationToken cancellationToken) =>
-        await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Suspension.ResumeAsync(_sites.Last.Config.NodeNamed(node), actor, cancellationToken).ConfigureAwait(false);
+        await NodeSuspensions.ResumeAsync((await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Scope, Named(node), actor, cancellationToken).ConfigureAwait(false);
 
     /// <summary>
     /// The clients' way through this cluster's poolers, to lead it to another database or back. Nothing happens before it is prepared.
@@ -487,11 +311,8 @@ public sealed class ClusterConnection : IAsyncDisposable
         }
     }
 
-    /// <summary>The refusal of a plan as an error; null when it may run.</summary>
-    public static PgClusterException? RefusalOf(OperationPlan plan) => FailoverAssessment.RefusalOf(plan);
-
     /// <summary>Adds the report of an operation that was not run by this connection itself to the history, as far as the store can be reached.</summary>
-    internal Task RecordAsync(OperationReport report) => _sites.Last.Failover.RecordAsync(report);
+    internal Task RecordAsync(OperationReport report) => OperationHistory.TryAddAsync(_store, report, _file.Failover.UndoTimeout, _time);
 
     /// <summary>The history, newest first.</summary>
     public async Task<IReadOnlyList<OperationReport>> GetHistoryAsync(CancellationToken cancellationToken) =>
@@ -522,39 +343,6 @@ public sealed class ClusterConnection : IAsyncDisposable
         }
     }
 
-    /// <summary>What taking the cluster under management, or making it, would do and whether it may; changes nothing. The plan has steps exactly when it may run.</summary>
-    public async Task<OperationPlan> PlanInitializeAsync(InitializeRequest request, CancellationToken cancellationToken) =>
-        await (await InitializeAsync(cancellationToken).ConfigureAwait(false)).PlanAsync(_sites.Meant(request), cancellationToken).ConfigureAwait(false);
-
-    /// <summary>Runs a plan of <see cref="PlanInitializeAsync"/>; what goes wrong in its steps is in the report.</summary>
-    /// <exception cref="PgClusterException">The plan may not run; nothing was changed.</exception>
-    public async Task<OperationReport> RunInitializeAsync(OperationPlan plan, InitializeRequest request, IOperationObserver? observer, CancellationToken cancellationToken) =>
-        RefusalOf(plan) is { } refusal
-            ? throw refusal
-            : await (await InitializeAsync(cancellationToken).ConfigureAwait(false)).RunAsync(plan, _sites.Meant(request), observer, cancellationToken).ConfigureAwait(false);
-
-    /// <summary>What adding a node would do and whether it may; changes nothing. The plan has steps exactly when it may run.</summary>
-    public async Task<OperationPlan> PlanAddNodeAsync(AddNodeRequest request, CancellationToken cancellationToken) =>
-        await (await MembershipAsync(cancellationToken).ConfigureAwait(false)).PlanAddAsync(request, cancellationToken).ConfigureAwait(false);
-
-    /// <summary>Runs a plan of <see cref="PlanAddNodeAsync"/>; what goes wrong in its steps is in the report.</summary>
-    /// <exception cref="PgClusterException">The plan may not run; nothing was changed.</exception>
-    public async Task<OperationReport> RunAddNodeAsync(OperationPlan plan, AddNodeRequest request, IOperationObserver? observer, CancellationToken cancellationToken) =>
-        RefusalOf(plan) is { } refusal
-            ? throw refusal
-            : await (await MembershipAsync(cancellationToken).ConfigureAwait(false)).RunAddAsync(plan, request, observer, cancellationToken).ConfigureAwait(false);
-
-    /// <summary>What removing a node would do and whether it may; changes nothing. The plan has steps exactly when it may run.</summary>
-    public async Task<OperationPlan> PlanRemoveNodeAsync(RemoveNodeRequest request, CancellationToken cancellationToken) =>
-        await (await MembershipAsync(cancellationToken).ConfigureAwait(false)).PlanRemoveAsync(_sites.Meant(request), cancellationToken).ConfigureAwait(false);
-
-    /// <summary>Runs a plan of <see cref="PlanRemoveNodeAsync"/>; what goes wrong in its steps is in the report.</summary>
-    /// <exception cref="PgClusterException">The plan may not run; nothing was changed.</exception>
-    public async Task<OperationReport> RunRemoveNodeAsync(OperationPlan plan, RemoveNodeRequest request, IOperationObserver? observer, CancellationToken cancellationToken) =>
-        RefusalOf(plan) is { } refusal
-            ? throw refusal
-            : await (await MembershipAsync(cancellationToken).ConfigureAwait(false)).RunRemoveAsync(plan, _sites.Meant(request), observer, cancellationToken).ConfigureAwait(false);
-
     /// <summary>
     /// Has the leader adjust the roles at once, as it does by itself every roles.adjustment_interval; returns what was changed. With <see cref="RoleAdjustmentRequest.PlanOnly"/> nothing is changed, and the plan says
     /// what would be.
@@ -568,26 +356,6 @@ public sealed class ClusterConnection : IAsyncDisposable
         var leader = LeaderRecord.FromJson((await _store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value)
             ?? throw new PgClusterException(Reason.NoPrimary, "nobody leads, and without a leader there is nobody whose standbys could be chosen");
         return await site.Peers.Node(leader.Node).AdjustRolesAsync(request, cancellationToken).ConfigureAwait(false);
-    }
-
-    /// <summary>What changing a node would do and whether it may; changes nothing. Without steps and without a check that failed there is nothing to change.</summary>
-    public async Task<OperationPlan> PlanSetNodeAsync(SetNodeRequest request, CancellationToken cancellationToken) =>
-        await (await MembershipAsync(cancellationToken).ConfigureAwait(false)).PlanSetAsync(_sites.Meant(request), cancellationToken).ConfigureAwait(false);
-
-    /// <summary>Runs a plan of <see cref="PlanSetNodeAsync"/>; what goes wrong in its steps is in the report.</summary>
-    /// <exception cref="PgClusterException">The plan may not run, or there is nothing to change; nothing was changed.</exception>
-    public async Task<OperationReport> RunSetNodeAsync(OperationPlan plan, SetNodeRequest request, IOperationObserver? observer, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(plan);
-        ArgumentNullException.ThrowIfNull(request);
-        if (RefusalOf(plan) is { } refusal)
-        {
-            throw refusal;
-        }
-
-        return plan.Steps.Count > 0
-            ? await (await MembershipAsync(cancellationToken).ConfigureAwait(false)).RunSetAsync(plan, _sites.Meant(request), observer, cancellationToken).ConfigureAwait(false)
-            : throw new PgClusterException(Reason.InvalidArgument, $"nothing of {request.Name} would change") { Target = request.Name };
     }
 
     /// <summary>
@@ -624,38 +392,6 @@ public sealed class ClusterConnection : IAsyncDisposable
         }
     }
 
-    /// <summary>Looks at everything that the cluster's health and its next failover depend on; changes nothing. What does not answer is a check that says so.</summary>
-    public async Task<IReadOnlyList<PreflightCheck>> CheckAsync(CancellationToken cancellationToken)
-    {
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        var viewing = site.Observer.ObserveAsync(cancellationToken);
-        var agreeing = ReadConsensusAsync(site, cancellationToken);
-        var rehearsing = OrNullAsync(RehearseElectionAsync(cancellationToken));
-        var clocks = ReadClocksAsync(site, cancellationToken);
-        var settings = ReadSettingsAsync(site, cancellationToken);
-        await Task.WhenAll(viewing, agreeing, rehearsing, clocks, settings).ConfigureAwait(false);
-        var view = await viewing.ConfigureAwait(false);
-        var ballot = view.Store.HasQuorum ? await OrNullAsync(ElectionBallot.ReadAsync(_store, _file, cancellationToken)).ConfigureAwait(false) : null;
-        var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken).ConfigureAwait(false);
-        return Checkup.Run(new CheckupFacts
-        {
-            Config = site.Config,
-            OpenFiles = SecretFile.FindOpen(_file),
-            View = view,
-            Leader = ballot?.State.Leader,
-            LastLeader = ballot?.LastLeader,
-            StoreWasRead = ballot is not null && suspensionRead,
-            Suspension = suspension,
-            Consensus = await agreeing.ConfigureAwait(false),
-            Outlook = await rehearsing.ConfigureAwait(false),
-            ClockOffsets = await clocks.ConfigureAwait(false),
-            Settings = await settings.ConfigureAwait(false),
-        });
-    }
-
-    /// <summary>True when no check failed; a warning is no failure.</summary>
-    public static bool IsSound(IEnumerable<PreflightCheck> checks) => Checkup.IsSound(checks);
-
     /// <summary>Closes every connection.</summary>
     public async ValueTask DisposeAsync()
     {
@@ -673,77 +409,4 @@ public sealed class ClusterConnection : IAsyncDisposable
     private async Task<ClusterSite> OwnSiteAsync(string what, CancellationToken cancellationToken) => _file.Manager == ClusterManager.Pacemaker
         ? throw new PgClusterException(Reason.NotSupportedHere, $"Pacemaker holds {_file.Name} together (cluster.manager), and {what} is its business: use its own tools for that") { Target = _file.Name }
         : await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-
-    private async Task<InitializeFlow> InitializeAsync(CancellationToken cancellationToken)
-    {
-        var site = await OwnSiteAsync("how it begins", cancellationToken).ConfigureAwait(false);
-        return new InitializeFlow(site.Config, _store, site.Peers, _time);
-    }
-
-    private async Task<MembershipFlow> MembershipAsync(CancellationToken cancellationToken)
-    {
-        var site = await OwnSiteAsync("who is a member", cancellationToken).ConfigureAwait(false);
-        return new MembershipFlow(_file, _store, site.Observer, _time);
-    }
-
-    private static async Task<ConsensusView?> ReadConsensusAsync(ClusterSite site, CancellationToken cancellationToken)
-    {
-        try
-        {
-            var observers = await site.Health.ReadAsync(cancellationToken).ConfigureAwait(false);
-            return HealthConsensus.Judge(observers, site.Config.Nodes.Select(n => n.Name), site.Config.Health);
-        }
-        catch (PgClusterException)
-        {
-            // What this caller sees is worth showing also when nobody can say what the others do.
-            return null;
-        }
-    }
-
-    private static async Task<T?> OrNullAsync<T>(Task<T> work)
-        where T : class?
-    {
-        try
-        {
-            return await work.ConfigureAwait(false);
-        }
-        catch (PgClusterException)
-        {
-            // The store's health is a check of its own.
-            return null;
-        }
-    }
-
-    private async Task<(bool Read, ClusterSuspension? Suspension)> ReadSuspensionAsync(bool hasQuorum, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return hasQuorum ? (true, await Suspension.ReadAsync(_store, cancellationToken).ConfigureAwait(false)) : (false, null);
-        }
-        catch (PgClusterException)
-        {
-            return (false, null);
-        }
-    }
-
-    /// <summary>How far each agent's clock is off at least: what it says lies before the question or after the answer.</summary>
-    private async Task<IReadOnlyDictionary<string, TimeSpan>> ReadClocksAsync(ClusterSite site, CancellationToken cancellationToken)
-    {
-        var asked = await Task.WhenAll(site.Config.Nodes.Select(async node =>
-        {
-            var before = _time.GetUtcNow();
-            var probe = (await site.Prober.ProbeAsync([node], cancellationToken).ConfigureAwait(false))[0];
-            var after = _time.GetUtcNow();
-            TimeSpan? offset = probe.Report?.ObservedAt is not { } said ? null : said > after ? said - after : said < before ? said - before : TimeSpan.Zero;
-            return (node.Name, Offset: offset);
-        })).ConfigureAwait(false);
-        return asked.Where(a => a.Offset is not null).ToDictionary(a => a.Name, a => a.Offset!.Value, StringComparer.Ordinal);
-    }
-
-    private static async Task<IReadOnlyDictionary<string, ServerSettings>> ReadSettingsAsync(ClusterSite site, CancellationToken cancellationToken)
-    {
-        var asked = await Task.WhenAll(site.Config.Nodes.Select(async node =>
-            (node.Name, Settings: await OrNullAsync(site.Servers.ReadSettingsAsync(node, site.Config.Postgres.ConnectTimeout, cancellationToken)).ConfigureAwait(false)))).ConfigureAwait(false);
-        return asked.Where(a => a.Settings is not null).ToDictionary(a => a.Name, a => a.Settings!, StringComparer.Ordinal);
-    }
 }

@@ -2,11 +2,8 @@ using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Daemons;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Maintenance;
-using PgCluster.Engine.Rejoin;
-using PgCluster.Engine.Restart;
+using PgCluster.Engine.Operations;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 
@@ -20,11 +17,8 @@ internal sealed class ClusterSite : IAsyncDisposable
         Config = config;
         Peers = new GrpcClusterPeers(config, time);
         Observer = new ClusterObserver(store, Peers, config, time);
-        Failover = new FailoverFlow(store, Peers, config, time);
-        Repair = new RepairFlow(store, Peers, config, time);
-        Restart = new RestartFlow(store, Peers, config, time);
-        Suspension = new NodeSuspensionFlow(store, Peers, config, time);
-        Daemons = new DaemonFlow(store, Peers, config, time);
+        Scope = new ClusterScope(store, Peers, config, time);
+        Daemons = new DaemonControl(Peers, new DaemonObserver(Peers, config, time), time);
 
         // The budget of asking an agent and not that of the observers: a process that has only just begun is slow at its first call, and would call everybody dead.
         Prober = new NodeProber(Peers, config, config.Failover.HealthCheckTimeout, time);
@@ -38,15 +32,9 @@ internal sealed class ClusterSite : IAsyncDisposable
 
     public ClusterObserver Observer { get; }
 
-    public FailoverFlow Failover { get; }
+    public ClusterScope Scope { get; }
 
-    public RepairFlow Repair { get; }
-
-    public RestartFlow Restart { get; }
-
-    public NodeSuspensionFlow Suspension { get; }
-
-    public DaemonFlow Daemons { get; }
+    public DaemonControl Daemons { get; }
 
     public NodeProber Prober { get; }
 

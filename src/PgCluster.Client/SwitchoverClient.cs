@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Globalization;
 using System.Runtime.CompilerServices;
 using Npgsql;
@@ -13,7 +12,6 @@ namespace PgCluster.Client;
 /// </summary>
 public sealed class SwitchoverClient : IAsyncDisposable
 {
-    private readonly ConcurrentDictionary<string, SwitchoverDefinition> _planned = new(StringComparer.Ordinal);
     private readonly SwitchoverLimits _limits;
     private readonly TimeProvider _time;
     private readonly Guid _node = Guid.NewGuid();
@@ -112,117 +110,17 @@ public sealed class SwitchoverClient : IAsyncDisposable
         return await GetStatusAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>What a switchover would do and whether it may; changes nothing. The plan has steps exactly when it may run.</summary>
-    /// <param name="options">What to move and how; null for what <see cref="DefineAsync"/> was told.</param>
-    /// <param name="rollback">The way back instead.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
-    public async Task<OperationPlan> PlanAsync(SwitchoverOptions? options, bool rollback, CancellationToken cancellationToken)
+    /// <summary>Looks at both databases and makes the plan. Changes nothing. An observer of the run that takes progress is told how far the copy is.</summary>
+    public async Task<IOperation> PrepareAsync(MoveRequest request, CancellationToken cancellationToken)
     {
-        var id = Guid.CreateVersion7(_time.GetUtcNow()).ToString("n");
-        if (rollback)
-        {
-            return await PlanRollbackAsync(id, cancellationToken).ConfigureAwait(false);
-        }
-
-        var interrupted = await ReadInterruptedAsync(cancellationToken).ConfigureAwait(false);
-        options = _away.WithUris(options ?? (await _away.RequireAsync(cancellationToken).ConfigureAwait(false)).Source.Defined?.Options ?? throw _away.NotPrepared());
-        var facts = await _away.ReadFactsAsync(options, cancellationToken).ConfigureAwait(false);
-        if (interrupted is not null && options.Engine is SwitchoverEngine.Auto)
-        {
-            // Its engine could be chosen then; what it has copied is not given up for the other one.
-            var asBefore = options with { Engine = interrupted.Engine };
-            options = new SwitchoverDefinition(asBefore, interrupted.Engine).GoesOnWith(interrupted) ? asBefore : options;
-        }
-
-        facts = facts with { Resumes = new SwitchoverDefinition(options, options.Engine).GoesOnWith(interrupted) };
-        var assessment = SwitchoverPreflight.Assess(facts, options);
-        return Remember(
-            SwitchoverPlanner.Plan(
-                id, Source, Target, options, assessment.Engine, rollback: false, _limits, assessment.Checks),
-            new SwitchoverDefinition(options, assessment.Engine));
-    }
-
-    /// <summary>Runs a plan of <see cref="PlanAsync"/>; what goes wrong in its steps is in the report.</summary>
-    /// <param name="plan">The plan, of this connection.</param>
-    /// <param name="cluster">The cluster whose poolers hold the clients back and lead them; null when they are held back otherwise.</param>
-    /// <param name="why">Why, for the history.</param>
-    /// <param name="actor">user@host of who asks.</param>
-    /// <param name="observer">Is told of each step; null for nobody.</param>
-    /// <param name="progress">Is told how far the copy is; null for nobody.</param>
-    /// <param name="cancellationToken">Asks for the run to stop; not heard after the flip has begun.</param>
-    /// <exception cref="PgClusterException">The plan may not run; nothing was changed.</exception>
-    public async Task<OperationReport> RunAsync(
-        OperationPlan plan, ClusterConnection? cluster, string why, string actor, IOperationObserver? observer,
-        IProgress<SwitchoverProgress>? progress, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(plan);
-        if (RefusalOf(plan) is { } refusal)
-        {
-            throw refusal;
-        }
-
-        if (!_planned.TryRemove(plan.Id, out var definition))
-        {
-            throw new PgClusterException(Reason.PlanStale, "the plan was made by another session, or has been run already");
-        }
-
-        if (cluster is null && NeedsCluster(plan))
-        {
-            throw new PgClusterException(Reason.InvalidArgument, "clients are to be held back by the poolers of a cluster, and no cluster was given");
-        }
-
-        var options = definition.Options;
-        var way = options.SourceUri == _away.From ? _away : _home;
-        var (from, to) = await way.RequireAsync(cancellationToken).ConfigureAwait(false);
-        var catalog = await CatalogReader.ReadAsync(way.Databases.Source, options, cancellationToken).ConfigureAwait(false);
-        var links = await way.LinksAsync(from, definition, cancellationToken).ConfigureAwait(false);
-        var site = new SwitchoverSite(way.Databases, catalog, definition with { Options = Redact(options), TargetId = to.DbId }, _limits, links.RunId, _time);
-        await using var siteGuard = site.ConfigureAwait(false);
-        var engine = way.NewEngine(definition.Engine, catalog, options, links, site);
-        await using var engineGuard = engine.ConfigureAwait(false);
-        var leader = way.NewLeader(from, to);
-        await using var leaderGuard = leader.ConfigureAwait(false);
-
-        // The redirect names the database that is not the cluster's own, whichever way the run goes.
-        var (own, other) = (_away.Databases.SourceUri, _away.Databases.TargetUri);
-        var route = cluster?.OpenRoute(
-            new Redirect(links.RunId, RedirectState.Pending, other.Host, other.Port, other.Database ?? other.User ?? "", own.Database ?? own.User ?? ""),
-            actor, way.IsHome, new PrimaryAddress(own.Host, own.Port), await way.Databases.AreOnOneServerAsync(cancellationToken).ConfigureAwait(false));
-        await using var routeGuard = (route ?? (IAsyncDisposable)Stream.Null).ConfigureAwait(false);
-        var steps = new SwitchoverRun(plan, site, engine, leader, route, progress);
-        var result = await new OperationRunner(_time, _limits.GuardLockTimeout, observer).RunAsync(steps.Steps(), cancellationToken).ConfigureAwait(false);
-        var report = result.ToReport(plan, why, actor) with
-        {
-            NewPrimary = steps.IsFlipped ? plan.To : plan.From,
-            PausedSeconds = WriteStopSeconds(result.Steps),
-            Error = result.Error is { } error ? error.Message + LeftBehind(result, definition, links.RunId) : null,
-        };
-        if (cluster is not null)
-        {
-            await cluster.RecordAsync(report).ConfigureAwait(false);
-        }
-
-        return report;
+        var (definition, way, checks) = await (request.Rollback ? CheckRollbackAsync(cancellationToken) : CheckAsync(request.Options, cancellationToken)).ConfigureAwait(false);
+        var move = new DatabaseMove(definition, _limits, ct => OpenAsync(definition, request.Cluster(), request.Actor, ct), _time, request.Why, request.Actor);
+        move.Decide(way.Databases.SourceUri.ToString(), way.Databases.TargetUri.ToString(), checks);
+        return move;
     }
 
     /// <summary>True when the plan holds clients back by the poolers of a cluster.</summary>
-    public static bool NeedsCluster(OperationPlan plan)
-    {
-        ArgumentNullException.ThrowIfNull(plan);
-        return plan.Steps.Any(s => s.Name == SwitchoverSteps.Route);
-    }
-
-    /// <summary>The refusal of a plan as an error; null when it may run.</summary>
-    public static PgClusterException? RefusalOf(OperationPlan plan)
-    {
-        ArgumentNullException.ThrowIfNull(plan);
-        var failed = plan.Checks.Where(c => c.Status == CheckStatus.Failed).ToList();
-        return failed.Count == 0
-            ? null
-            : new PgClusterException(
-                failed[0].Reason,
-                string.Join("; ", failed.Select(c => $"{c.Name}: {c.Evidence}{(c.Remedy.Length > 0 ? $" -- {c.Remedy}" : "")}")));
-    }
+    public static bool NeedsCluster(OperationPlan plan) => plan.Steps.Any(s => s.Name == "route");
 
     /// <summary>Where the switchover stands.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.SwitchoverNotReady"/>: none was prepared in the source.</exception>
@@ -354,21 +252,6 @@ public sealed class SwitchoverClient : IAsyncDisposable
         }
     }
 
-    /// <summary>What a run that failed goes on keeping for the next one, at the cost of the source's disk.</summary>
-    private static string LeftBehind(OperationResult result, SwitchoverDefinition definition, Guid runId) =>
-        result.Outcome == OperationOutcome.RolledBack && result.Steps.Any(s => s.Name == SwitchoverSteps.Track && (s.Succeeded || result.Error?.Reason == Reason.SchemaChanged))
-            ? $" ({(definition.Engine == SwitchoverEngine.Logical ? $"slot {RunLinks.Of(runId).Forward} keeps WAL" : "the change log grows")} on the source "
-                + "until Start-PgSwitchover goes on or Reset-PgSwitchover removes it)"
-            : "";
-
-    private static double? WriteStopSeconds(IReadOnlyList<StepReport> steps)
-    {
-        var first = steps.FirstOrDefault(s => s is { Name: SwitchoverSteps.Stop or SwitchoverSteps.Fence, Phase: StepPhase.Run });
-        var last = steps.LastOrDefault(s => s is { Name: SwitchoverSteps.Flip or SwitchoverSteps.Resume, Phase: StepPhase.Run }
-            or { Name: SwitchoverSteps.Fence or SwitchoverSteps.Route, Phase: StepPhase.Undo });
-        return first is null || last is null ? null : last.StartedSeconds + last.ElapsedSeconds - first.StartedSeconds;
-    }
-
     /// <summary>The direction that the next run takes: out of the database that is in charge.</summary>
     private Direction Next(SwitchoverStateRow source) => source.WasLeft ? _home : _away;
 
@@ -395,7 +278,47 @@ public sealed class SwitchoverClient : IAsyncDisposable
         }
     }
 
-    private async Task<OperationPlan> PlanRollbackAsync(string id, CancellationToken cancellationToken)
+    private async Task<MoveParts> OpenAsync(SwitchoverDefinition definition, ClusterConnection? cluster, string actor, CancellationToken cancellationToken)
+    {
+        if (cluster is null && definition.Options.Stop == SwitchoverStop.Pooler)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, "clients are to be held back by the poolers of a cluster, and no cluster was given");
+        }
+
+        var options = definition.Options;
+        var way = options.SourceUri == _away.From ? _away : _home;
+        var (from, to) = await way.RequireAsync(cancellationToken).ConfigureAwait(false);
+        var catalog = await CatalogReader.ReadAsync(way.Databases.Source, options, cancellationToken).ConfigureAwait(false);
+        var links = await way.LinksAsync(from, definition, cancellationToken).ConfigureAwait(false);
+
+        // The redirect names the database that is not the cluster's own, whichever way the run goes.
+        var (own, other) = (_away.Databases.SourceUri, _away.Databases.TargetUri);
+        var route = cluster?.OpenRoute(
+            new Redirect(links.RunId, RedirectState.Pending, other.Host, other.Port, other.Database ?? other.User ?? "", own.Database ?? own.User ?? ""),
+            actor, way.IsHome, new PrimaryAddress(own.Host, own.Port), await way.Databases.AreOnOneServerAsync(cancellationToken).ConfigureAwait(false));
+        var site = new SwitchoverSite(way.Databases, catalog, definition with { Options = Redact(options), TargetId = to.DbId }, _limits, links.RunId, _time);
+        var engine = way.NewEngine(definition.Engine, catalog, options, links, site);
+        return new MoveParts(links.RunId, site, engine, way.NewLeader(from, to), route, cluster is null ? null : cluster.RecordAsync);
+    }
+
+    private async Task<(SwitchoverDefinition, Direction, IReadOnlyList<PreflightCheck>)> CheckAsync(SwitchoverOptions? options, CancellationToken cancellationToken)
+    {
+        var interrupted = await ReadInterruptedAsync(cancellationToken).ConfigureAwait(false);
+        options = _away.WithUris(options ?? (await _away.RequireAsync(cancellationToken).ConfigureAwait(false)).Source.Defined?.Options ?? throw _away.NotPrepared());
+        var facts = await _away.ReadFactsAsync(options, cancellationToken).ConfigureAwait(false);
+        if (interrupted is not null && options.Engine is SwitchoverEngine.Auto)
+        {
+            // Its engine could be chosen then; what it has copied is not given up for the other one.
+            var asBefore = options with { Engine = interrupted.Engine };
+            options = new SwitchoverDefinition(asBefore, interrupted.Engine).GoesOnWith(interrupted) ? asBefore : options;
+        }
+
+        facts = facts with { Resumes = new SwitchoverDefinition(options, options.Engine).GoesOnWith(interrupted) };
+        var assessment = SwitchoverPreflight.Assess(facts, options);
+        return (new SwitchoverDefinition(options, assessment.Engine), _away, assessment.Checks);
+    }
+
+    private async Task<(SwitchoverDefinition, Direction, IReadOnlyList<PreflightCheck>)> CheckRollbackAsync(CancellationToken cancellationToken)
     {
         var (source, target) = await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
         var way = Next(source);
@@ -423,15 +346,7 @@ public sealed class SwitchoverClient : IAsyncDisposable
             SourceUriForTarget = definition.Options.TargetUriForSource,
             TargetUriForSource = definition.Options.SourceUriForTarget,
         };
-        return Remember(
-            SwitchoverPlanner.Plan(id, from.ToString(), to.ToString(), options, definition.Engine, rollback: true, _limits, checks),
-            new SwitchoverDefinition(options, definition.Engine, Rollback: true));
-    }
-
-    private OperationPlan Remember(OperationPlan plan, SwitchoverDefinition definition)
-    {
-        _planned[plan.Id] = definition;
-        return plan;
+        return (new SwitchoverDefinition(options, definition.Engine, Rollback: true), way, checks);
     }
 
     private static SwitchoverOptions Redact(SwitchoverOptions options) => options with
@@ -461,4 +376,14 @@ internal static class ShownUris
     }
 
     internal static string AsGiven(string uri) => _given.TryGetValue(uri, out var given) ? given : uri;
+}
+
+/// <summary>What was asked of a database move.</summary>
+public sealed record MoveRequest(bool Rollback = false, string Why = "", string Actor = "")
+{
+    /// <summary>What to move and how; null for what the source remembers.</summary>
+    public SwitchoverOptions? Options { get; init; }
+
+    /// <summary>Asked when the run begins: the cluster whose poolers hold the clients back, or null.</summary>
+    public Func<ClusterConnection?> Cluster { get; init; } = () => null;
 }

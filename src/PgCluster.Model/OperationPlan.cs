@@ -4,7 +4,7 @@ namespace PgCluster;
 public sealed record OperationPlan
 {
     /// <summary>Unique id; the report and the history carry it.</summary>
-    public required string Id { get; init; }
+    public string Id { get; init; } = "";
 
     /// <summary>The kind of operation, for example failover.</summary>
     public required string Kind { get; init; }
@@ -28,7 +28,7 @@ public sealed record OperationPlan
     public long Revision { get; init; }
 
     /// <summary>The steps in order.</summary>
-    public required IReadOnlyList<PlanStep> Steps { get; init => field = Indexable.Of(value); }
+    public IReadOnlyList<PlanStep> Steps { get; init => field = Indexable.Of(value); } = [];
 
     /// <summary>What was looked at.</summary>
     public IReadOnlyList<PreflightCheck> Checks { get; init => field = Indexable.Of(value); } = [];

@@ -38,39 +38,21 @@ internal static class DaemonsCommand
     {
         var names = new Argument<string[]>("name") { Description = "The daemons; all when none is named.", Arity = ArgumentArity.ZeroOrMore };
         var drain = UpToADay("--drain-timeout", "How long streams of an old process may go on; agent.drain_timeout when not given.");
-        var reason = new Option<string>("--reason") { Description = "Why, for the history.", DefaultValueFactory = _ => "" };
-        var dryRun = new Option<bool>("--dry-run") { Description = "Print checks, order and plan; change nothing." };
-        var command = new Command("upgrade", "Has daemons followed by new processes of the installed program, one by one, the primary's agent last.") { names, drain, reason, dryRun };
+        var command = new Command("upgrade", "Has daemons followed by new processes of the installed program, one by one, the primary's agent last.") { names, drain, OperationCommand.Why, OperationCommand.DryRun };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var json = parsed.GetValue(ConfigurationOptions.Json);
             var request = new DaemonUpgradeRequest
             {
                 Names = parsed.GetValue(names) is { Length: > 0 } given ? given : null,
                 DrainTimeout = parsed.GetValue(drain),
-                Why = parsed.GetValue(reason)!,
+                Why = parsed.GetValue(OperationCommand.Why)!,
                 Actor = Caller.Name,
             };
-            var plan = await cluster.PlanDaemonUpgradeAsync(request, cancellationToken);
-            if (parsed.GetValue(dryRun))
+            return await new OperationCommand(parsed, await cluster.PrepareAsync(request, cancellationToken))
             {
-                OperationOutput.ShowPlan(plan, json);
-                return ClusterConnection.RefusalOf(plan) is null ? ExitCodes.Done : ExitCodes.Refused;
-            }
-
-            var report = await cluster.RunDaemonUpgradeAsync(plan, request, new StepPrinter(json), cancellationToken);
-            if (json)
-            {
-                Output.Json(report, OutputJson.Indented.OperationReport);
-                return ExitCodes.Of(report);
-            }
-
-            OperationOutput.ShowSteps(report);
-            var done = string.Join(", ", report.Steps.Where(s => s is { Name: "follow", Phase: StepPhase.Run, Succeeded: true }).Select(s => s.Node));
-            Console.Out.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{report.Outcome}: followed {(done.Length > 0 ? done : "none")}; {report.DurationSeconds:0.000} s in all."));
-            OperationOutput.ShowError(report);
-            return ExitCodes.Of(report);
+                Summary = report => $"{report.Outcome}: replaced {report.DoneOn("follow")}; {report.DurationSeconds:0.000} s in all.",
+            }.RunAsync(cancellationToken);
         });
         return command;
     }

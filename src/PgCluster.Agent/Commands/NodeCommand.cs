@@ -1,6 +1,4 @@
 using System.CommandLine;
-using System.Globalization;
-using PgCluster.Client;
 using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Agent.Commands;
@@ -24,11 +22,9 @@ internal static class NodeCommand
         var noFailover = new Option<bool>("--no-failover") { Description = "The node must never be promoted." };
         var noWait = new Option<bool>("--no-wait") { Description = "Return before it streams." };
         var timeout = DurationOption.Create("--timeout", "How long it may take until it streams; 1h when not given.");
-        var reason = new Option<string>("--reason") { Description = "Why, for the history.", DefaultValueFactory = _ => "" };
-        var dryRun = new Option<bool>("--dry-run") { Description = "Print checks and plan; change nothing." };
         var command = new Command("add", "Makes a host a standby of the cluster; its agent makes the copy by itself.")
         {
-            name, host, port, data, agent, http, log, domain, weight, noFailover, noWait, timeout, reason, dryRun,
+            name, host, port, data, agent, http, log, domain, weight, noFailover, noWait, timeout, OperationCommand.Why, OperationCommand.DryRun,
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -48,14 +44,10 @@ internal static class NodeCommand
                 NoFailover = parsed.GetValue(noFailover),
                 Wait = !parsed.GetValue(noWait),
                 Timeout = parsed.GetValue(timeout) ?? TimeSpan.FromHours(1),
-                Why = parsed.GetRequiredValue(reason),
+                Why = parsed.GetRequiredValue(OperationCommand.Why),
                 Actor = Caller.Name,
             };
-            var json = parsed.GetValue(ConfigurationOptions.Json);
-            var plan = await cluster.PlanAddNodeAsync(request, cancellationToken);
-            return parsed.GetValue(dryRun)
-                ? ShowPlan(plan, json)
-                : ShowReport(await cluster.RunAddNodeAsync(plan, request, new StepPrinter(json), cancellationToken), json);
+            return await new OperationCommand(parsed, await cluster.PrepareAsync(request, cancellationToken)).RunAsync(cancellationToken);
         });
         return command;
     }
@@ -64,10 +56,7 @@ internal static class NodeCommand
     {
         var name = new Argument<string>("name") { Description = "The node's name." };
         var stop = new Option<bool>("--stop-server") { Description = "Let its agent stop its server; else it goes on as it is." };
-        var reason = new Option<string>("--reason") { Description = "Why, for the history.", DefaultValueFactory = _ => "" };
-        var dryRun = new Option<bool>("--dry-run") { Description = "Print checks and plan; change nothing." };
-        var yes = new Option<bool>("--yes", "-y") { Description = "Do not ask." };
-        var command = new Command("remove", "Takes a standby out of the cluster.") { name, stop, reason, dryRun, yes };
+        var command = new Command("remove", "Takes a standby out of the cluster.") { name, stop, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -75,42 +64,14 @@ internal static class NodeCommand
             {
                 Name = parsed.GetRequiredValue(name),
                 StopServer = parsed.GetValue(stop),
-                Why = parsed.GetRequiredValue(reason),
+                Why = parsed.GetRequiredValue(OperationCommand.Why),
                 Actor = Caller.Name,
             };
-            var json = parsed.GetValue(ConfigurationOptions.Json);
-            var plan = await cluster.PlanRemoveNodeAsync(request, cancellationToken);
-            if (parsed.GetValue(dryRun))
+            return await new OperationCommand(parsed, await cluster.PrepareAsync(request, cancellationToken))
             {
-                return ShowPlan(plan, json);
-            }
-
-            return ClusterConnection.RefusalOf(plan) is null && !parsed.GetValue(yes) && !OperationOutput.Confirmed($"Remove {request.Name} from {plan.Cluster}?")
-                ? ExitCodes.Cancelled
-                : ShowReport(await cluster.RunRemoveNodeAsync(plan, request, new StepPrinter(json), cancellationToken), json);
+                Question = $"Remove {request.Name} from {cluster.Name}?",
+            }.RunAsync(cancellationToken);
         });
         return command;
-    }
-
-    internal static int ShowPlan(OperationPlan plan, bool json)
-    {
-        OperationOutput.ShowPlan(plan, json);
-        return ClusterConnection.RefusalOf(plan) is null ? ExitCodes.Done : ExitCodes.Refused;
-    }
-
-    internal static int ShowReport(OperationReport report, bool json)
-    {
-        if (json)
-        {
-            Output.Json(report, OutputJson.Indented.OperationReport);
-        }
-        else
-        {
-            OperationOutput.ShowSteps(report);
-            Console.Out.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{report.Outcome} in {report.DurationSeconds:0.000} s."));
-            OperationOutput.ShowError(report);
-        }
-
-        return ExitCodes.Of(report);
     }
 }

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
@@ -12,9 +11,7 @@ internal static class NodeSetCommand
         var domain = new Option<string?>("--failure-domain") { Description = "Rack, zone or site; \"\" for none." };
         var weight = new Option<int?>("--weight") { Description = "Preference among equals; higher is taken first." };
         var noFailover = new Option<bool?>("--no-failover") { Description = "true: the node must never be promoted; false: it may." };
-        var reason = new Option<string>("--reason") { Description = "Why, for the history.", DefaultValueFactory = _ => "" };
-        var dryRun = new Option<bool>("--dry-run") { Description = "Print checks and plan; change nothing." };
-        var command = new Command("set", "Changes failure domain, weight or no_failover of a node, for the whole cluster.") { name, domain, weight, noFailover, reason, dryRun };
+        var command = new Command("set", "Changes failure domain, weight or no_failover of a node, for the whole cluster.") { name, domain, weight, noFailover, OperationCommand.Why, OperationCommand.DryRun };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -24,28 +21,17 @@ internal static class NodeSetCommand
                 FailureDomain = parsed.GetValue(domain),
                 Weight = parsed.GetValue(weight),
                 NoFailover = parsed.GetValue(noFailover),
-                Why = parsed.GetRequiredValue(reason),
+                Why = parsed.GetRequiredValue(OperationCommand.Why),
                 Actor = Caller.Name,
             };
-            var json = parsed.GetValue(ConfigurationOptions.Json);
-            var plan = await cluster.PlanSetNodeAsync(request, cancellationToken);
-            if (parsed.GetValue(dryRun))
+            var operation = await cluster.PrepareAsync(request, cancellationToken);
+            if (operation.Plan.HasNothingToDo && !parsed.GetValue(OperationCommand.DryRun))
             {
-                return NodeCommand.ShowPlan(plan, json);
-            }
-
-            if (ClusterConnection.RefusalOf(plan) is null && plan.Steps.Count == 0)
-            {
-                Console.Error.WriteLine($"{request.Name} is so already: nothing was changed");
+                Console.Error.WriteLine($"{request.Name} already has these settings");
                 return ExitCodes.Done;
             }
 
-            foreach (var warning in plan.Checks.Where(c => c.Status == CheckStatus.Warning))
-            {
-                Console.Error.WriteLine($"warning: {warning.Evidence} -- {warning.Remedy}");
-            }
-
-            return NodeCommand.ShowReport(await cluster.RunSetNodeAsync(plan, request, new StepPrinter(json), cancellationToken), json);
+            return await new OperationCommand(parsed, operation).RunAsync(cancellationToken);
         });
         return command;
     }

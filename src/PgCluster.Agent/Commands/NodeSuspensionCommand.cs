@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
@@ -15,12 +14,10 @@ internal static class NodeSuspensionCommand
         var drain = new Option<bool>("--drain") { Description = "Move the primary away from it, and wait until no client session is left on it." };
         var drainTimeout = DurationOption.Create("--drain-timeout", "How long to wait for the sessions; 1m when not given.");
         var force = new Option<bool>("--force") { Description = "Go on although commits will wait for fewer standbys than the policy asks for." };
-        var dryRun = new Option<bool>("--dry-run") { Description = "Print checks and plan; change nothing." };
-        var command = new Command("suspend", "Takes a node out of service: never promoted, not read from, no commit waits for it.") { node, why, length, drain, drainTimeout, force, dryRun };
+        var command = new Command("suspend", "Takes a node out of service: never promoted, not read from, no commit waits for it.") { node, why, length, drain, drainTimeout, force, OperationCommand.DryRun };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var json = parsed.GetValue(ConfigurationOptions.Json);
             var request = new NodeSuspensionRequest
             {
                 Node = parsed.GetRequiredValue(node),
@@ -31,32 +28,22 @@ internal static class NodeSuspensionCommand
                 Why = parsed.GetRequiredValue(why),
                 Actor = Caller.Name,
             };
-            var plan = await cluster.PlanNodeSuspensionAsync(request, cancellationToken);
-            if (parsed.GetValue(dryRun))
+            var operation = await cluster.PrepareAsync(request, cancellationToken);
+            return await new OperationCommand(parsed, operation)
             {
-                OperationOutput.ShowPlan(plan, json);
-                return ClusterConnection.RefusalOf(plan) is null ? ExitCodes.Done : ExitCodes.Refused;
-            }
-
-            var (report, suspension) = await cluster.RunNodeSuspensionAsync(plan, request, new StepPrinter(json), cancellationToken);
-            if (json)
-            {
-                if (suspension is null)
+                Summary = _ => $"{request.Node} {(operation.Details is { } suspension ? $"is {suspension}" : "was not taken out of service")}",
+                ShowJson = (report, _) =>
                 {
-                    Output.Json(report, OutputJson.Indented.OperationReport);
-                }
-                else
-                {
-                    Output.Json(suspension, OutputJson.Indented.NodeSuspension);
-                }
-
-                return ExitCodes.Of(report);
-            }
-
-            OperationOutput.ShowSteps(report);
-            Console.Out.WriteLine(suspension is null ? $"{request.Node} was not taken out of service" : $"{request.Node} is {suspension}");
-            OperationOutput.ShowError(report);
-            return ExitCodes.Of(report);
+                    if (operation.Details is { } suspension)
+                    {
+                        Output.Json(suspension, OutputJson.Indented.NodeSuspension);
+                    }
+                    else
+                    {
+                        Output.Json(report, OutputJson.Indented.OperationReport);
+                    }
+                },
+            }.RunAsync(cancellationToken);
         });
         return command;
     }
@@ -67,12 +54,10 @@ internal static class NodeSuspensionCommand
         var why = new Option<string>("--why") { Description = "Why; others are told.", DefaultValueFactory = _ => "handover" };
         var timeout = DurationOption.Create("--timeout", "How long all of it may take; 1m when not given.");
         var force = new Option<bool>("--force") { Description = "Go on although commits will wait for fewer standbys than the policy asks for." };
-        var dryRun = new Option<bool>("--dry-run") { Description = "Print checks and plan; change nothing." };
-        var command = new Command("handover", "Gives a node's role to the best other one, the primary's too, so that it can be stopped.") { node, why, timeout, force, dryRun };
+        var command = new Command("handover", "Gives a node's role to the best other one, the primary's too, so that it can be stopped.") { node, why, timeout, force, OperationCommand.DryRun };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var json = parsed.GetValue(ConfigurationOptions.Json);
             var request = new NodeSuspensionRequest
             {
                 Node = parsed.GetRequiredValue(node),
@@ -82,25 +67,11 @@ internal static class NodeSuspensionCommand
                 Why = parsed.GetValue(why)!,
                 Actor = Caller.Name,
             };
-            var plan = await cluster.PlanNodeSuspensionAsync(request, cancellationToken);
-            var refusal = ClusterConnection.RefusalOf(plan);
-            if (parsed.GetValue(dryRun) || (refusal is null && plan.Steps.Count == 0))
+            return await new OperationCommand(parsed, await cluster.PrepareAsync(request, cancellationToken))
             {
-                OperationOutput.ShowPlan(plan, json);
-                return refusal is null ? ExitCodes.Done : ExitCodes.Refused;
-            }
-
-            var (report, _) = await cluster.RunNodeSuspensionAsync(plan, request, new StepPrinter(json), cancellationToken);
-            if (json)
-            {
-                Output.Json(report, OutputJson.Indented.OperationReport);
-                return ExitCodes.Of(report);
-            }
-
-            OperationOutput.ShowSteps(report);
-            Console.Out.WriteLine($"{request.Node} {(report.Outcome == OperationOutcome.Succeeded ? "has handed over" : "has not handed over")}");
-            OperationOutput.ShowError(report);
-            return ExitCodes.Of(report);
+                MayBeEmpty = true,
+                Summary = report => $"{request.Node} {(report.Outcome == OperationOutcome.Succeeded ? "has handed over" : "has not handed over")}",
+            }.RunAsync(cancellationToken);
         });
         return command;
     }

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
@@ -12,45 +11,26 @@ internal static class RepairCommand
         var node = new Argument<string>("node") { Description = "The node to bring back." };
         var method = new Option<RepairMethod>("--method") { Description = "How; by default the least that helps." };
         var keep = new Option<bool>("--keep-copy") { Description = "Keep what is discarded beside the data directory." };
-        var reason = new Option<string>("--reason") { Description = "Why, for the history.", DefaultValueFactory = _ => "" };
-        var dryRun = new Option<bool>("--dry-run") { Description = "Print what it would take; change nothing." };
-        var yes = new Option<bool>("--yes", "-y") { Description = "Do not ask." };
-        var command = new Command("repair", "Brings a node back as a standby of the leader.") { node, method, keep, reason, dryRun, yes };
+        var command = new Command("repair", "Brings a node back as a standby of the leader.") { node, method, keep, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var json = parsed.GetValue(ConfigurationOptions.Json);
             var request = new RepairRequest
             {
                 Node = parsed.GetRequiredValue(node),
                 Method = parsed.GetValue(method),
                 KeepCopy = parsed.GetValue(keep),
-                Why = parsed.GetValue(reason)!,
+                Why = parsed.GetValue(OperationCommand.Why)!,
                 Actor = Caller.Name,
             };
-            var plan = await cluster.PlanRepairAsync(request, cancellationToken);
-            if (parsed.GetValue(dryRun) || (!plan.Needed && plan.Operation.Steps.Count == 0))
+            var operation = await cluster.PrepareAsync(request, cancellationToken);
+            return await new OperationCommand(parsed, operation)
             {
-                Show(plan, json);
-                return ClusterConnection.RefusalOf(plan.Operation) is null ? ExitCodes.Done : ExitCodes.Refused;
-            }
-
-            if (ClusterConnection.RefusalOf(plan.Operation) is null && plan.Discards && !parsed.GetValue(yes) && !OperationOutput.Confirmed(Summary(plan) + ". Go on?"))
-            {
-                return ExitCodes.Cancelled;
-            }
-
-            var report = await cluster.RunRepairAsync(plan, request, new StepPrinter(json), cancellationToken);
-            if (json)
-            {
-                Output.Json(report, OutputJson.Indented.OperationReport);
-                return ExitCodes.Of(report);
-            }
-
-            OperationOutput.ShowSteps(report);
-            Console.Out.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{report.Outcome}: {Summary(plan)}; {report.DurationSeconds:0.000} s."));
-            OperationOutput.ShowError(report);
-            return ExitCodes.Of(report);
+                MayBeEmpty = true,
+                ShowPlan = (_, json) => Show(operation.Details, json),
+                Question = operation.Details.Discards ? Summary(operation.Details) + ". Go on?" : null,
+                Summary = report => $"{report.Outcome}: {Summary(operation.Details)}; {report.DurationSeconds:0.000} s.",
+            }.RunAsync(cancellationToken);
         });
         return command;
     }

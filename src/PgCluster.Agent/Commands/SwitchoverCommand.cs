@@ -94,44 +94,25 @@ internal static class SwitchoverCommand
     private static Command Start()
     {
         var rollback = new Option<bool>("--rollback") { Description = "Take the way back." };
-        var reason = new Option<string>("--reason") { Description = "Why, for the history.", DefaultValueFactory = _ => "" };
-        var dryRun = new Option<bool>("--dry-run") { Description = "Print checks and plan; change nothing." };
-        var yes = new Option<bool>("--yes", "-y") { Description = "Do not ask." };
-        var command = new Command("start", "Moves the application, or goes on with a run that was interrupted.") { rollback, reason, dryRun, yes };
+        var command = new Command("start", "Moves the application, or goes on with a run that was interrupted.")
+        {
+            rollback, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes,
+        };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var switchover = Open(parsed);
-            var json = parsed.GetValue(ConfigurationOptions.Json);
-            var plan = await switchover.PlanAsync(null, parsed.GetValue(rollback), cancellationToken);
-            var refusal = SwitchoverClient.RefusalOf(plan);
-            if (parsed.GetValue(dryRun))
+            ClusterConnection? cluster = null;
+            var request = new MoveRequest(parsed.GetValue(rollback), parsed.GetValue(OperationCommand.Why)!, Caller.Name) { Cluster = () => cluster };
+            var move = await switchover.PrepareAsync(request, cancellationToken);
+            var needsCluster = SwitchoverClient.NeedsCluster(move.Plan) && !parsed.GetValue(OperationCommand.DryRun);
+            await using var opened = cluster = needsCluster ? ConfigurationOptions.Open(parsed) : null;
+            return await new OperationCommand(parsed, move)
             {
-                OperationOutput.ShowPlan(plan, json);
-                return refusal is null ? ExitCodes.Done : ExitCodes.Refused;
-            }
-
-            if (refusal is null && !parsed.GetValue(yes) && !OperationOutput.Confirmed($"Move the application from {plan.From} to {plan.To}?"))
-            {
-                return ExitCodes.Cancelled;
-            }
-
-            await using var cluster = SwitchoverClient.NeedsCluster(plan) ? ConfigurationOptions.Open(parsed) : null;
-            var report = await switchover.RunAsync(
-                plan, cluster, parsed.GetValue(reason)!, Caller.Name, new StepPrinter(json), progress: null, cancellationToken);
-            if (json)
-            {
-                Output.Json(new MoveOutput(report, null), OutputJson.Indented.MoveOutput);
-            }
-            else
-            {
-                OperationOutput.ShowSteps(report);
-                Console.Out.WriteLine(string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{report.Outcome}: {report.NewPrimary} is in charge; {report.DurationSeconds:0.000} s in all, writes stood still for {report.PausedSeconds ?? 0:0.000} s."));
-                OperationOutput.ShowError(report);
-            }
-
-            return ExitCodes.Of(report);
+                Question = $"Move the application from {move.Plan.From} to {move.Plan.To}?",
+                ShowJson = (report, gap) => Output.Json(new MoveOutput(report, gap), OutputJson.Indented.MoveOutput),
+                Summary = report =>
+                    $"{report.Outcome}: {report.NewPrimary} is in charge; {report.DurationSeconds:0.000} s in all, writes stood still for {report.PausedSeconds ?? 0:0.000} s.",
+            }.RunAsync(cancellationToken);
         });
         return command;
     }

@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Maintenance;
+using PgCluster.Engine.Operations;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 
@@ -20,14 +20,14 @@ internal sealed partial class StopHandover
     private readonly string _actor;
     private readonly ClusterConfig _config;
     private readonly IClusterStore _store;
-    private readonly NodeSuspensionFlow _flow;
+    private readonly ClusterScope _cluster;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
 
     public StopHandover(string node, ClusterConfig config, IClusterStore store, IClusterPeers peers, TimeProvider time, ILogger<StopHandover> logger)
     {
         (_node, _actor, _config, _store, _time, _logger) = (node, $"agent of {node}", config, store, time, logger);
-        _flow = new NodeSuspensionFlow(store, peers, config, time);
+        _cluster = new ClusterScope(store, peers, config, time);
     }
 
     /// <summary>Hands over, at most for a minute. What goes wrong is logged: an agent that is asked to stop stops.</summary>
@@ -70,8 +70,9 @@ internal sealed partial class StopHandover
     private async Task<string?> TryAsync(TimeSpan limit, CancellationToken cancellationToken)
     {
         var request = new NodeSuspensionRequest { Node = _node, HandsOver = true, Limit = limit, Why = "its agent was asked to stop", Actor = _actor };
-        var plan = await _flow.PlanAsync(request, cancellationToken).ConfigureAwait(false);
-        if (FailoverAssessment.RefusalOf(plan) is { } refusal)
+        var handover = new NodeSuspensionOperation(_cluster, request);
+        var plan = await handover.PlanAsync(cancellationToken).ConfigureAwait(false);
+        if (plan.Refusal is { } refusal)
         {
             return Again(refusal.Reason == Reason.LockHeld, refusal.Message);
         }
@@ -81,7 +82,7 @@ internal sealed partial class StopHandover
             return null;
         }
 
-        var (report, _) = await _flow.RunAsync(plan, request, null, cancellationToken).ConfigureAwait(false);
+        var report = await handover.RunAsync(null, cancellationToken).ConfigureAwait(false);
         if (report.Outcome == OperationOutcome.Succeeded)
         {
             LogHandedOver(_node, report.NewPrimary ?? "nobody", report.DurationSeconds);
@@ -113,7 +114,7 @@ internal sealed partial class StopHandover
                 var suspension = (await NodeSuspensions.ReadAsync(_store, cancellationToken).ConfigureAwait(false)).GetValueOrDefault(_node);
                 if (suspension is { HandsOver: true } own && own.Owner == _actor)
                 {
-                    await _flow.ResumeAsync(_node, _actor, cancellationToken).ConfigureAwait(false);
+                    await NodeSuspensions.ResumeAsync(_cluster, _node, _actor, cancellationToken).ConfigureAwait(false);
                 }
 
                 return;

@@ -6,7 +6,6 @@ using PgCluster.Adapters.Process;
 using PgCluster.Agent.Services;
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Pacemaker;
@@ -113,7 +112,7 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
             ProductVersion.Text, Environment.MachineName, RoleHookProgram.Of(config.Roles, time));
         await using var __ = node.ConfigureAwait(false);
         var handover = new StopHandover(self.Name, config, store, services.Peers, time, logs.CreateLogger<StopHandover>());
-        var listening = services.ListenAsync(node, new FailoverMigration(config, store, new FailoverFlow(store, services.Peers, config, time)), loaded.File);
+        var listening = services.ListenAsync(node, new FailoverMigration(new(store, services.Peers, config, time)), loaded.File);
         await handoff.PrepareAsync(() => Task.WhenAll(listening, node.LookAsync(cancellationToken))).ConfigureAwait(false);
         await services.InheritAsync(cancellationToken).ConfigureAwait(false);
         node.GoOnFrom(parts.Memory);

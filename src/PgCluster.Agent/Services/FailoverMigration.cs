@@ -1,29 +1,29 @@
 using Grpc.Core;
 using PgCluster.Engine.Access;
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.Operations;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Agent.Services;
 
 /// <summary>Our own failover under the client's lock. It also pauses the application hosts' poolers, which that client does not know, and leaves nothing behind.</summary>
-internal sealed class FailoverMigration(ClusterConfig config, IClusterStore store, FailoverFlow failover) : IPgcmMigration
+internal sealed class FailoverMigration(ClusterScope cluster) : IPgcmMigration
 {
     public async Task<(string Node, string Address)> MigrateAsync(string actor, CancellationToken cancellationToken)
     {
+        var (store, _, config, _) = cluster;
         try
         {
             var held = PgcmAccess.OwnLock(await store.GetLockAsync(new StoreKeys(config.Etcd.PrimaryKey).Lock, cancellationToken).ConfigureAwait(false));
-            var asked = new FailoverRequest { HeldLockKey = held.Key, Actor = actor, Why = "asked for by pgcm" };
-            var assessment = await failover.AssessAsync(asked, cancellationToken).ConfigureAwait(false);
-            if (assessment.Refusal is { } refusal)
+            var failover = FailoverOperation.For(cluster, new FailoverRequest { HeldLockKey = held.Key, Actor = actor, Why = "asked for by pgcm" });
+            var plan = await failover.PlanAsync(cancellationToken).ConfigureAwait(false);
+            if (plan.Refusal is { } refusal)
             {
                 // That client looks for a synchronous standby first: that there is none comes before whatever else is wrong.
-                throw assessment.Plan.Checks.Any(c => c.Status == CheckStatus.Failed && IsWithoutStandby(c.Reason)) ? WithoutStandby(refusal) : refusal;
+                throw plan.Checks.Any(c => c.Status == CheckStatus.Failed && IsWithoutStandby(c.Reason)) ? WithoutStandby(refusal) : refusal;
             }
 
-            var report = await failover.RunAsync(assessment.Plan, asked, null, cancellationToken).ConfigureAwait(false);
+            var report = await failover.RunAsync(null, cancellationToken).ConfigureAwait(false);
             if (report.ErrorReason is { } reason)
             {
                 throw new PgClusterException(reason, report.Error!);

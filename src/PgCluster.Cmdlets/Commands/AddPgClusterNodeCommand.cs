@@ -87,9 +87,8 @@ public sealed class AddPgClusterNodeCommand : MembershipCmdlet
             Why = Reason,
             Actor = Caller.Name,
         };
-        var plan = await Cluster.PlanAddNodeAsync(request, cancellationToken);
-        await RunAsync(
-            pipeline, plan, $"Add {Name} to cluster '{plan.Cluster}'", progress => Cluster.RunAddNodeAsync(plan, request, progress, cancellationToken), cancellationToken);
+        var operation = await Cluster.PrepareAsync(request, cancellationToken);
+        await new OperationPrompt(pipeline, operation, $"Add {Name} to cluster '{Cluster.Name}'").RunAsync(cancellationToken);
     }
 
     private string Address(int port) => HostName.Contains(':', StringComparison.Ordinal) ? $"[{HostName}]:{port}" : $"{HostName}:{port}";

@@ -51,7 +51,8 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
             Why = Reason,
             Actor = Caller.Name,
         };
-        var plan = await Cluster.PlanInitializeAsync(request, cancellationToken);
+        var operation = await Cluster.PrepareAsync(request, cancellationToken);
+        var plan = operation.Plan;
         if (Check)
         {
             foreach (var check in plan.Checks)
@@ -62,8 +63,7 @@ public sealed class InitializePgClusterCommand : MembershipCmdlet
             return;
         }
 
-        await RunAsync(
-            pipeline, plan, New ? $"Make cluster '{plan.Cluster}' with primary {plan.To}" : $"Take cluster '{plan.Cluster}' with primary {plan.To} under management",
-            progress => Cluster.RunInitializeAsync(plan, request, progress, cancellationToken), cancellationToken);
+        var change = New ? $"Make cluster '{plan.Cluster}' with primary {plan.To}" : $"Take cluster '{plan.Cluster}' with primary {plan.To} under management";
+        await new OperationPrompt(pipeline, operation, change).RunAsync(cancellationToken);
     }
 }

@@ -42,9 +42,10 @@ public sealed class InvokePgElectionCommand : ClusterCmdlet
         }
 
         var request = new FailoverRequest { Target = outlook.Winner, Force = true, Why = Reason, Actor = Caller.Name };
-        var plan = await Cluster.PlanFailoverAsync(request, cancellationToken);
-        var report = await Cluster.RunFailoverAsync(plan, request, new OperationProgress(pipeline, plan, $"Election in {plan.Cluster}"), cancellationToken);
-        await OperationEnd.WriteAsync(
-            pipeline, report, report.Outcome == OperationOutcome.Succeeded ? $"{report.NewPrimary} leads '{report.Cluster}'." : $"{outlook.Winner} does not lead '{report.Cluster}': {report.Error}.", cancellationToken);
+        var operation = await Cluster.PrepareAsync(request, cancellationToken);
+        await new OperationPrompt(pipeline, operation, $"Election in {outlook.Cluster}")
+        {
+            Summary = report => report.Error is null ? $"{report.NewPrimary} leads '{report.Cluster}'." : $"{outlook.Winner} does not lead '{report.Cluster}': {report.Error}.",
+        }.CarryOutAsync(cancellationToken);
     }
 }

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Management.Automation;
-using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -20,39 +19,12 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var request = Request(Reason);
-        var plan = await Cluster.PlanFailoverAsync(request, cancellationToken);
-        if (ClusterConnection.RefusalOf(plan) is { } refusal)
+        var operation = await Cluster.PrepareAsync(Request(Reason), cancellationToken);
+        var plan = operation.Plan;
+        await new OperationPrompt(pipeline, operation, $"Failover of {plan.Cluster} from {plan.From ?? "nobody"} to {plan.To}")
         {
-            throw refusal;
-        }
-
-        OperationEnd.Warn(pipeline, plan);
-        var change = Describe(plan);
-        var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", $"Failover of cluster '{plan.Cluster}'");
-        if (whatIf)
-        {
-            foreach (var step in plan.Steps)
-            {
-                await pipeline.WriteAsync(step);
-            }
-        }
-
-        if (!yes)
-        {
-            return;
-        }
-
-        var progress = new OperationProgress(pipeline, plan, $"Failover of {plan.Cluster} from {plan.From ?? "nobody"} to {plan.To}");
-        OperationReport report;
-        using (cancellationToken.Register(() => pipeline.Announce(progress.Committed
-            ? "The failover is past its point of no return: it goes on to its end."
-            : "The failover is being stopped: what was done is undone.")))
-        {
-            report = await Cluster.RunFailoverAsync(plan, request, progress, cancellationToken);
-        }
-
-        await OperationEnd.WriteAsync(pipeline, report, Summary(report), cancellationToken);
+            Change = Describe(plan), Summary = Summary, OnStop = ("failover", "what was done is undone"),
+        }.RunAsync(cancellationToken);
     }
 
     private static string Summary(OperationReport report) => report.Outcome switch
@@ -64,11 +36,10 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
 
     private static string Describe(OperationPlan plan)
     {
-        var noReturn = plan.Steps.FirstOrDefault(s => s.PointOfNoReturn);
         var pacemaker = plan.Checks.FirstOrDefault(c => c is { Name: PreflightCheck.PacemakerWouldDo, Status: CheckStatus.Passed });
         var candidate = plan.Candidates.FirstOrDefault(c => c.Node == plan.To);
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"{(plan.Forced ? "FORCED: move the primary" : "Move the primary")} of cluster '{plan.Cluster}' from {plan.From ?? "nobody"} to {plan.To}{(candidate is { Reasons.Count: > 0 } ? $" ({string.Join("; ", candidate.Reasons)})" : "")}: {plan.Steps.Count} steps{(noReturn is null ? "" : $", point of no return at step {noReturn.Number} ({noReturn.Name})")}{(pacemaker is null ? "" : $"; Pacemaker would do: {pacemaker.Evidence}")}");
+            $"{(plan.Forced ? "FORCED: move the primary" : "Move the primary")} of cluster '{plan.Cluster}' from {plan.From ?? "nobody"} to {plan.To}{(candidate is { Reasons.Count: > 0 } ? $" ({string.Join("; ", candidate.Reasons)})" : "")}: {OperationPrompt.CountSteps(plan)}{(pacemaker is null ? "" : $"; Pacemaker would do: {pacemaker.Evidence}")}");
     }
 }

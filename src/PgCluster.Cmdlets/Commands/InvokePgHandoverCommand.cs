@@ -1,6 +1,4 @@
-using System.Globalization;
 using System.Management.Automation;
-using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -35,36 +33,17 @@ public sealed class InvokePgHandoverCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var request = new NodeSuspensionRequest { Node = Name, HandsOver = true, Limit = Timeout, Force = Force, Why = Reason, Actor = Caller.Name };
-        var plan = await Cluster.PlanNodeSuspensionAsync(request, cancellationToken);
-        if (ClusterConnection.RefusalOf(plan) is { } refusal)
-        {
-            throw refusal;
-        }
-
-        OperationEnd.Warn(pipeline, plan);
-        if (plan.Steps.Count == 0)
+        var operation = await Cluster.PrepareAsync(request, cancellationToken);
+        var plan = operation.Plan;
+        if (plan.HasNothingToDo)
         {
             pipeline.Verbose($"{plan.Checks[0].Evidence}.");
-            return;
         }
 
-        var change = string.Create(
-            CultureInfo.InvariantCulture,
-            $"Let node '{Name}' of cluster '{plan.Cluster}' hand over{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}");
-        var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Invoke-PgHandover");
-        if (whatIf)
+        await new OperationPrompt(pipeline, operation, $"Handover of {Name} in {plan.Cluster}")
         {
-            foreach (var step in plan.Steps)
-            {
-                await pipeline.WriteAsync(step);
-            }
-        }
-
-        if (yes)
-        {
-            var (report, _) = await Cluster.RunNodeSuspensionAsync(plan, request, new OperationProgress(pipeline, plan, $"Handover of {Name} in {plan.Cluster}"), cancellationToken);
-            await OperationEnd.WriteAsync(
-                pipeline, report, report.Outcome == OperationOutcome.Succeeded ? $"Node '{Name}' of '{plan.Cluster}' has handed over." : $"Node '{Name}' of '{plan.Cluster}' has not handed over: {report.Error}.", cancellationToken);
-        }
+            Change = $"Let node '{Name}' of cluster '{plan.Cluster}' hand over{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}",
+            Summary = report => $"Node '{Name}' of '{plan.Cluster}' has {(report.Error is null ? "handed over" : $"not handed over: {report.Error}")}.",
+        }.RunAsync(cancellationToken);
     }
 }

@@ -23,8 +23,7 @@ public sealed class RemovePgClusterNodeCommand : MembershipCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var request = new RemoveNodeRequest { Name = Name, StopServer = StopServer, Why = Reason, Actor = Caller.Name };
-        var plan = await Cluster.PlanRemoveNodeAsync(request, cancellationToken);
-        await RunAsync(
-            pipeline, plan, $"Remove {Name} from cluster '{plan.Cluster}'", progress => Cluster.RunRemoveNodeAsync(plan, request, progress, cancellationToken), cancellationToken);
+        var operation = await Cluster.PrepareAsync(request, cancellationToken);
+        await new OperationPrompt(pipeline, operation, $"Remove {Name} from cluster '{Cluster.Name}'").RunAsync(cancellationToken);
     }
 }

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Management.Automation;
-using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -37,32 +36,17 @@ public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var request = new RepairRequest { Node = Name, Method = Method, KeepCopy = KeepCopy, Why = Reason, Actor = Caller.Name };
-        var plan = await Cluster.PlanRepairAsync(request, cancellationToken);
-        if (ClusterConnection.RefusalOf(plan.Operation) is { } refusal)
-        {
-            throw refusal;
-        }
-
-        if (!plan.Needed && plan.Operation.Steps.Count == 0)
+        var operation = await Cluster.PrepareAsync(request, cancellationToken);
+        var plan = operation.Details;
+        if (operation.Plan.HasNothingToDo)
         {
             pipeline.Warning($"Node '{plan.Name}' needs no repair: {plan.Why}. -Method Clone makes a new copy all the same.");
-            return;
         }
 
-        OperationEnd.Warn(pipeline, plan.Operation);
-        var change = Describe(plan);
-        var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Repair-PgClusterNode", plan.Discards);
-        if (whatIf)
+        await new OperationPrompt(pipeline, operation, $"Repair of {plan.Name} in {plan.Cluster}")
         {
-            await pipeline.WriteAsync(plan);
-        }
-
-        if (yes)
-        {
-            var progress = new OperationProgress(pipeline, plan.Operation, $"Repair of {plan.Name} in {plan.Cluster}");
-            var report = await Cluster.RunRepairAsync(plan, request, progress, cancellationToken);
-            await OperationEnd.WriteAsync(pipeline, report, Summary(report), cancellationToken);
-        }
+            Change = Describe(plan), IsSevere = plan.Discards, Preview = [plan], Summary = Summary,
+        }.RunAsync(cancellationToken);
     }
 
     private static string Summary(OperationReport report) => report.Outcome switch

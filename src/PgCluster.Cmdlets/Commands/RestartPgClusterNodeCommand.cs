@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Management.Automation;
 using PgCluster.Client;
 using PgCluster.Cmdlets;
@@ -60,45 +59,28 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
 
     private static async Task RestartAsync(ClusterConnection cluster, RestartRequest request, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var plan = await cluster.PlanRestartAsync(request, cancellationToken);
-        if (ClusterConnection.RefusalOf(plan) is { } refusal)
-        {
-            throw refusal;
-        }
-
-        OperationEnd.Warn(pipeline, plan);
-        if (plan.Steps.Count == 0)
+        var operation = await cluster.PrepareAsync(request, cancellationToken);
+        var plan = operation.Plan;
+        if (plan.HasNothingToDo)
         {
             pipeline.Verbose($"No node of cluster '{plan.Cluster}' that was asked for waits for a restart.");
-            return;
         }
 
-        var change = string.Create(
-            CultureInfo.InvariantCulture, $"Restart PostgreSQL of {plan.Node!.Replace(",", ", then ", StringComparison.Ordinal)} in cluster '{plan.Cluster}': {plan.Steps.Count} steps");
-        var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Restart-PgClusterNode");
-        if (whatIf)
+        await new OperationPrompt(pipeline, operation, $"Restart of {plan.Node} in {plan.Cluster}")
         {
-            foreach (var step in plan.Steps)
-            {
-                await pipeline.WriteAsync(step);
-            }
-        }
-
-        if (yes)
-        {
-            var report = await cluster.RunRestartAsync(plan, request, new OperationProgress(pipeline, plan, $"Restart of {plan.Node} in {plan.Cluster}"), cancellationToken);
-            await OperationEnd.WriteAsync(pipeline, report, Summary(report), cancellationToken);
-        }
+            Change = $"Restart PostgreSQL of {plan.Node?.Replace(",", ", then ", StringComparison.Ordinal)} in cluster '{plan.Cluster}': {plan.Steps.Count} steps",
+            Summary = Summary,
+        }.RunAsync(cancellationToken);
     }
 
     private static string Summary(OperationReport report)
     {
-        var done = string.Join(", ", report.Steps.Where(s => s is { Name: "restart", Phase: StepPhase.Run, Succeeded: true }).Select(s => s.Node));
+        var done = report.DoneOn("restart");
         return report.Outcome switch
         {
             OperationOutcome.Succeeded => $"{done} of '{report.Cluster}' were restarted.",
             OperationOutcome.RolledBack => $"The restart of {report.Node} of '{report.Cluster}' did not begin: {report.Error}.",
-            _ => $"The restart of {report.Node} of '{report.Cluster}' was broken off after {(done.Length > 0 ? done : "none of them")}: {report.Error}.",
+            _ => $"The restart of {report.Node} of '{report.Cluster}' was broken off after {done}: {report.Error}.",
         };
     }
 }

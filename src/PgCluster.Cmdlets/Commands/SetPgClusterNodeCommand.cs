@@ -1,5 +1,4 @@
 using System.Management.Automation;
-using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -38,16 +37,14 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
         {
             Name = Name, FailureDomain = FailureDomain, Weight = Weight, NoFailover = NoFailover, Why = Reason, Actor = Caller.Name,
         };
-        var plan = await Cluster.PlanSetNodeAsync(request, cancellationToken);
-        if (ClusterConnection.RefusalOf(plan) is null && plan.Steps.Count == 0)
+        var operation = await Cluster.PrepareAsync(request, cancellationToken);
+        var plan = operation.Plan;
+        if (plan.HasNothingToDo)
         {
-            pipeline.Warning($"Node '{Name}' of cluster '{plan.Cluster}' is so already: nothing was changed.");
-            return;
+            pipeline.Warning($"Node '{Name}' of cluster '{plan.Cluster}' already has these settings.");
         }
 
         var what = plan.Steps is [var change, ..] ? change.Description : "";
-        await RunAsync(
-            pipeline, plan, $"Set {Name} of cluster '{plan.Cluster}': {what}",
-            progress => Cluster.RunSetNodeAsync(plan, request, progress, cancellationToken), cancellationToken);
+        await new OperationPrompt(pipeline, operation, $"Set {Name} of cluster '{plan.Cluster}': {what}").RunAsync(cancellationToken);
     }
 }

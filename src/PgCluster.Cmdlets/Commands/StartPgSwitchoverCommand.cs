@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Management.Automation;
 using PgCluster.Client;
 using PgCluster.Cmdlets;
@@ -50,60 +49,27 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var switchover = Switchover;
-        var plan = await switchover.PlanAsync(null, Rollback, cancellationToken);
-        if (SwitchoverClient.RefusalOf(plan) is { } refusal)
+        ClusterConnection? cluster = null;
+        var move = await Switchover.PrepareAsync(new MoveRequest(Rollback, Reason, Caller.Name) { Cluster = () => cluster }, cancellationToken);
+        var prompt = new OperationPrompt(pipeline, move, $"Switchover from {move.Plan.From} to {move.Plan.To}")
         {
-            throw refusal;
-        }
-
-        foreach (var check in plan.Checks.Where(c => c.Status == CheckStatus.Warning))
-        {
-            pipeline.Warning($"{check.Name}: {check.Evidence}{(check.Remedy.Length > 0 ? $" -- {check.Remedy}" : "")}");
-        }
-
-        var change = Describe(plan);
-        var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Switchover");
-        foreach (var step in whatIf ? plan.Steps : [])
-        {
-            await pipeline.WriteAsync(step);
-        }
-
-        if (!yes)
+            Change = $"Move the application from {move.Plan.From} to {move.Plan.To}: {OperationPrompt.CountSteps(move.Plan)}",
+            Summary = Summary,
+            OnStop = ("switchover", "the source stays in charge, and what was copied stays for the next run"),
+        };
+        if (!await prompt.AskAsync())
         {
             return;
         }
 
-        var cluster = SwitchoverClient.NeedsCluster(plan) ? FindCluster() : null;
-        if (!Wait)
+        cluster = SwitchoverClient.NeedsCluster(move.Plan) ? FindCluster() : null;
+        if (Wait)
         {
-            var own = _own;
-            _own = null;
-            await pipeline.WriteAsync(SwitchoverOperation.Start(Detach(), cluster, own, plan, Reason, Caller.Name));
+            await prompt.CarryOutAsync(cancellationToken);
             return;
         }
 
-        var progress = new OperationProgress(pipeline, plan, $"Switchover from {plan.From} to {plan.To}");
-        OperationReport report;
-        using (cancellationToken.Register(() => pipeline.Announce(progress.Committed
-            ? "The switchover is past its point of no return: it goes on to its end."
-            : "The switchover is being stopped: the source stays in charge, and what was copied stays for the next run.")))
-        {
-            report = await switchover.RunAsync(plan, cluster, Reason, Caller.Name, progress, progress, cancellationToken);
-        }
-
-        if (cancellationToken.IsCancellationRequested)
-        {
-            pipeline.Announce(Summary(report));
-            return;
-        }
-
-        await pipeline.WriteAsync(report);
-        if (report.Outcome != OperationOutcome.Succeeded)
-        {
-            var reason = report.Outcome == OperationOutcome.NeedsOperator ? PgCluster.Reason.NeedsOperator : report.ErrorReason ?? PgCluster.Reason.RolledBack;
-            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(reason, Summary(report)) { Report = report }));
-        }
+        await pipeline.WriteAsync(new SwitchoverOperation(move, Detach(), Interlocked.Exchange(ref _own, null)));
     }
 
     /// <inheritdoc/>
@@ -123,14 +89,6 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
         OperationOutcome.RolledBack => $"The switchover did not happen, {report.OldPrimary} is in charge: {report.Error}.",
         _ => $"The switchover needs an operator: {report.Error}.",
     };
-
-    private static string Describe(OperationPlan plan)
-    {
-        var noReturn = plan.Steps.FirstOrDefault(s => s.PointOfNoReturn);
-        return string.Create(
-            CultureInfo.InvariantCulture,
-            $"Move the application from {plan.From} to {plan.To}: {plan.Steps.Count} steps{(noReturn is null ? "" : $", point of no return at step {noReturn.Number} ({noReturn.Name})")}");
-    }
 
     private ClusterConnection FindCluster()
     {

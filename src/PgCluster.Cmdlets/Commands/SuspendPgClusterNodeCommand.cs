@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Management.Automation;
-using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -47,43 +46,18 @@ public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
         {
             Node = Name, Length = For, Drain = Drain, DrainTimeout = DrainTimeout, Force = Force, Why = Reason, Actor = Caller.Name,
         };
-        var plan = await Cluster.PlanNodeSuspensionAsync(request, cancellationToken);
-        if (ClusterConnection.RefusalOf(plan) is { } refusal)
+        var operation = await Cluster.PrepareAsync(request, cancellationToken);
+        var plan = operation.Plan;
+        await new OperationPrompt(pipeline, operation, $"Suspension of {Name} in {plan.Cluster}")
         {
-            throw refusal;
-        }
-
-        OperationEnd.Warn(pipeline, plan);
-        var change = string.Create(
-            CultureInfo.InvariantCulture,
-            $"Take node '{Name}' of cluster '{plan.Cluster}' out of service{(For is { } length ? $" for {length:c}" : "")}{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}");
-        var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Suspend-PgClusterNode");
-        if (whatIf)
-        {
-            foreach (var step in plan.Steps)
-            {
-                await pipeline.WriteAsync(step);
-            }
-        }
-
-        if (!yes)
-        {
-            return;
-        }
-
-        var (report, suspension) = await Cluster.RunNodeSuspensionAsync(plan, request, new OperationProgress(pipeline, plan, $"Suspension of {Name} in {plan.Cluster}"), cancellationToken);
-        if (suspension is null)
-        {
-            await OperationEnd.WriteAsync(pipeline, report, $"Node '{Name}' was not taken out of service: {report.Error}.", cancellationToken);
-            return;
-        }
-
-        foreach (var session in suspension.Sessions ?? [])
+            Change = $"Take node '{Name}' of cluster '{plan.Cluster}' out of service{(For is { } length ? $" for {length:c}" : "")}{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}",
+            Summary = report => $"Node '{Name}' {(report.Error is null ? "is out of service" : $"was not taken out of service: {report.Error}")}.",
+            Result = report => operation.Details ?? (object)report,
+        }.RunAsync(cancellationToken);
+        foreach (var session in operation.Details?.Sessions ?? [])
         {
             pipeline.Warning(string.Create(
                 CultureInfo.InvariantCulture, $"A session is left on '{Name}': pid {session.Pid} of {session.User} in {session.Database} ({session.Application}), {session.State}, for {session.AgeSeconds:0} s."));
         }
-
-        await pipeline.WriteAsync(suspension);
     }
 }

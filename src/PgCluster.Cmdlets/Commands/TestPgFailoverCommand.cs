@@ -1,5 +1,4 @@
 using System.Management.Automation;
-using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -16,7 +15,7 @@ public sealed class TestPgFailoverCommand : FailoverCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var plan = await Cluster.PlanFailoverAsync(Request(""), cancellationToken);
+        var plan = (await Cluster.PrepareAsync(Request(""), cancellationToken)).Plan;
         if (Detailed)
         {
             await pipeline.WriteAsync(plan);
@@ -25,9 +24,9 @@ public sealed class TestPgFailoverCommand : FailoverCmdlet
 
         foreach (var check in plan.Checks.Where(c => c.Status != CheckStatus.Passed))
         {
-            pipeline.Verbose($"{check.Status}: {check.Name}: {check.Evidence}{(check.Remedy.Length > 0 ? $" -- {check.Remedy}" : "")}");
+            pipeline.Verbose($"{check.Status}: {check.InOneLine()}");
         }
 
-        await pipeline.WriteAsync(ClusterConnection.RefusalOf(plan) is null);
+        await pipeline.WriteAsync(plan.Refusal is null);
     }
 }

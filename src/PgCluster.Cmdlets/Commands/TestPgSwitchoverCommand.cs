@@ -21,7 +21,7 @@ public sealed class TestPgSwitchoverCommand : SwitchoverOptionsCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var options = OptionsAreGiven || !await Switchover.IsDefinedAsync(cancellationToken) ? Options : null;
-        var plan = await Switchover.PlanAsync(options, Rollback, cancellationToken);
+        var plan = (await Switchover.PrepareAsync(new MoveRequest(Rollback) { Options = options }, cancellationToken)).Plan;
         if (Detailed)
         {
             await pipeline.WriteAsync(plan);
@@ -33,6 +33,6 @@ public sealed class TestPgSwitchoverCommand : SwitchoverOptionsCmdlet
             pipeline.Verbose($"{check.Status}: {check.Name}: {check.Evidence}{(check.Remedy.Length > 0 ? $" -- {check.Remedy}" : "")}");
         }
 
-        await pipeline.WriteAsync(SwitchoverClient.RefusalOf(plan) is null);
+        await pipeline.WriteAsync(plan.Refusal is null);
     }
 }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Management.Automation;
 using PgCluster.Client;
 using PgCluster.Cmdlets;
@@ -61,38 +60,22 @@ public sealed class UpdatePgDaemonCommand : DaemonCmdlet
 
     private static async Task UpgradeAsync(ClusterConnection cluster, DaemonUpgradeRequest request, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var plan = await cluster.PlanDaemonUpgradeAsync(request, cancellationToken);
-        if (ClusterConnection.RefusalOf(plan) is { } refusal)
+        var operation = await cluster.PrepareAsync(request, cancellationToken);
+        var plan = operation.Plan;
+        await new OperationPrompt(pipeline, operation, $"Upgrade of the daemons of {plan.Cluster}")
         {
-            throw refusal;
-        }
-
-        OperationEnd.Warn(pipeline, plan);
-        var change = string.Create(
-            CultureInfo.InvariantCulture, $"Let {plan.Node!.Replace(",", ", then ", StringComparison.Ordinal)} of cluster '{plan.Cluster}' be followed by new processes: {plan.Steps.Count} steps");
-        var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Update-PgDaemon");
-        if (whatIf)
-        {
-            foreach (var step in plan.Steps)
-            {
-                await pipeline.WriteAsync(step);
-            }
-        }
-
-        if (yes)
-        {
-            var report = await cluster.RunDaemonUpgradeAsync(plan, request, new OperationProgress(pipeline, plan, $"Upgrade of the daemons of {plan.Cluster}"), cancellationToken);
-            await OperationEnd.WriteAsync(pipeline, report, Summary(report), cancellationToken);
-        }
+            Change = $"Replace {plan.Node?.Replace(",", ", then ", StringComparison.Ordinal)} of cluster '{plan.Cluster}' by new processes: {plan.Steps.Count} steps",
+            Summary = Summary,
+        }.RunAsync(cancellationToken);
     }
 
     private static string Summary(OperationReport report)
     {
-        var done = string.Join(", ", report.Steps.Where(s => s is { Name: "follow", Phase: StepPhase.Run, Succeeded: true }).Select(s => s.Node));
+        var done = report.DoneOn("follow");
         return report.Outcome switch
         {
-            OperationOutcome.Succeeded => $"{done} of '{report.Cluster}' were followed.",
-            OperationOutcome.RolledBack => $"No daemon of '{report.Cluster}' was followed: {report.Error}.",
+            OperationOutcome.Succeeded => $"Replaced in '{report.Cluster}': {done}.",
+            OperationOutcome.RolledBack => $"No daemon of '{report.Cluster}' was replaced: {report.Error}.",
             _ => $"The upgrade of the daemons of '{report.Cluster}' was broken off after {done}; the others go on as they are: {report.Error}.",
         };
     }

@@ -1,5 +1,3 @@
-using PgCluster.Client;
-
 namespace PgCluster;
 
 /// <summary>
@@ -13,17 +11,17 @@ public sealed class SwitchoverOperation : IOperationObserver, IProgress<Switchov
     private volatile PlanStep? _step;
     private volatile SwitchoverProgress? _progress;
 
-    private SwitchoverOperation(
-        SwitchoverClient switchover, ClusterConnection? cluster, PgClusterSession? own, OperationPlan plan, string why, string actor)
+    /// <summary>Begins the move. At its end the databases are closed, and so is a session that was opened for it.</summary>
+    internal SwitchoverOperation(IOperation move, IAsyncDisposable switchover, PgClusterSession? own)
     {
-        Plan = plan;
+        Plan = move.Plan;
         _run = Task.Run(async () =>
         {
             try
             {
                 await using (switchover)
                 {
-                    return await switchover.RunAsync(plan, cluster, why, actor, this, this, _stop.Token);
+                    return await move.RunAsync(this, _stop.Token);
                 }
             }
             finally
@@ -83,15 +81,4 @@ public sealed class SwitchoverOperation : IOperationObserver, IProgress<Switchov
         Cancel();
         _stop.Dispose();
     }
-
-    /// <summary>Begins.</summary>
-    /// <param name="switchover">Is closed when it is over.</param>
-    /// <param name="cluster">As of <see cref="SwitchoverClient.RunAsync"/>; stays open.</param>
-    /// <param name="own">A session that was opened for this one run: closed when it is over.</param>
-    /// <param name="plan">The plan.</param>
-    /// <param name="why">Why, for the history.</param>
-    /// <param name="actor">user@host of who asks.</param>
-    internal static SwitchoverOperation Start(
-        SwitchoverClient switchover, ClusterConnection? cluster, PgClusterSession? own, OperationPlan plan, string why, string actor) =>
-        new(switchover, cluster, own, plan, why, actor);
 }

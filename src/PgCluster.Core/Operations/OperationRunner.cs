@@ -74,7 +74,7 @@ public sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IOpe
     }
 
     /// <summary>The only way is forward: whoever does not answer now may do so before the budget is over.</summary>
-    private Func<CancellationToken, Task<string>> Persistently(Func<CancellationToken, Task<string>> action) => async cancellationToken =>
+    private StepAction Persistently(StepAction action) => async cancellationToken =>
     {
         PgClusterException? silence = null;
         while (true)
@@ -111,7 +111,7 @@ public sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IOpe
         public List<StepReport> Steps { get; } = [];
 
         public async Task<PgClusterException?> TryAsync(
-            PlanStep step, StepPhase phase, Func<CancellationToken, Task<string>> action, TimeSpan budget, CancellationToken cancellationToken)
+            PlanStep step, StepPhase phase, StepAction action, TimeSpan budget, CancellationToken cancellationToken)
         {
             observer?.StepStarting(step, phase);
             var started = Elapsed;
@@ -152,3 +152,32 @@ public sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IOpe
         }
     }
 }
+
+/// <summary>Does a step or undoes it, and returns what the report says of that.</summary>
+public delegate Task<string> StepAction(CancellationToken cancellationToken);
+
+/// <summary>A step of a plan together with what carries it out.</summary>
+/// <param name="Plan">The step as the plan shows it.</param>
+/// <param name="RunAsync">Does it; returns what the report says of it.</param>
+public sealed record OperationStep(PlanStep Plan, StepAction RunAsync)
+{
+    /// <summary>
+    /// True when it is tried again after the point of no return, until its budget is over, while the store, an agent or a pooler does not answer: it does the same each time, and no client waits for it.
+    /// </summary>
+    public bool TriesAgain { get; init; }
+
+    /// <summary>Undoes it, when a later step or the step itself fails before the point of no return; null when nothing has to be.</summary>
+    public StepAction? UndoAsync { get; init; }
+
+    /// <summary>Runs at the end in any case, after every undo of later steps; null when nothing has to be.</summary>
+    public StepAction? FinallyAsync { get; init; }
+}
+
+/// <summary>What a run of steps came to.</summary>
+/// <param name="Outcome">How it ended.</param>
+/// <param name="Steps">Every step and undo in the order they ended.</param>
+/// <param name="Error">The first error; null when there was none.</param>
+/// <param name="StartedAt">When it began.</param>
+/// <param name="Elapsed">How long it took.</param>
+public sealed record OperationResult(
+    OperationOutcome Outcome, IReadOnlyList<StepReport> Steps, PgClusterException? Error, DateTimeOffset StartedAt, TimeSpan Elapsed);

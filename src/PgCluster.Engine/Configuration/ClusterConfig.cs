@@ -54,6 +54,10 @@ public sealed record ClusterConfig
     /// <summary>How Pacemaker is asked, where it is the manager.</summary>
     public PacemakerConfig Pacemaker { get; init; } = new();
 
+    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, with the names that there are.</exception>
+    public NodeConfig Node(string name) => Nodes.FirstOrDefault(n => n.Name == name) ?? throw new PgClusterException(
+        Reason.NodeNotFound, $"no node is named {name}; there are {string.Join(", ", Nodes.Select(n => n.Name))}") { Target = name };
+
     /// <summary>The name of the node that somebody means: PG01 is pg01. What was typed where there is no such node.</summary>
     /// <param name="typed">The name as it was typed.</param>
     public string NodeNamed(string typed) =>

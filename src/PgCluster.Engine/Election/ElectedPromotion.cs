@@ -54,13 +54,13 @@ internal sealed class ElectedPromotion(
             return null;
         }
 
-        Step(FailoverSteps.Promote, self.Name, started, string.Create(
+        Step("promote", self.Name, started, string.Create(
             CultureInfo.InvariantCulture,
             $"timeline {promotion.Timeline}, writable after {promotion.PromotedMs:0} ms, published after {promotion.PublishedMs:0.0} ms more"));
         started = time.GetElapsedTime(clock);
         using (var budget = new CancellationTokenSource(config.Failover.ResumeTimeout, time))
         {
-            Step(FailoverSteps.Resume, "", started, await pause.EndAsync(new PoolerTarget(new PrimaryAddress(self.Host, self.Port)), budget.Token).ConfigureAwait(false));
+            Step("resume", "", started, await pause.EndAsync(new PoolerTarget(new PrimaryAddress(self.Host, self.Port)), budget.Token).ConfigureAwait(false));
         }
 
         return new OperationReport

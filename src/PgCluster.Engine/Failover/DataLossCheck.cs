@@ -57,7 +57,7 @@ public sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Clus
             .Where(n => n.Name != target && policy?.InForce.Any(p => p.Standbys.Contains(n.Name)) == true)
             .Select(n => AskAsync(n.Name))).ConfigureAwait(false);
         cancellationToken.ThrowIfCancellationRequested();
-        return FailoverPlanner.Vouching(policy, [(target, server), .. others], new FailoverRequest(), old, target) is { Status: CheckStatus.Failed } check ? check.Evidence : null;
+        return FailoverChecks.Vouching(policy, [(target, server), .. others], new FailoverRequest(), old, target) is { Status: CheckStatus.Failed } check ? check.Evidence : null;
 
         async Task<(string Name, PostgresStatus? Server)> AskAsync(string name)
         {

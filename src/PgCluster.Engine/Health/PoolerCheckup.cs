@@ -24,12 +24,12 @@ internal static class PoolerCheckup
 
         if (facts.View.Redirect?.InForce is { InCluster: false } away)
         {
-            yield return new(FailoverPlanner.ClientsElsewhere, CheckStatus.Warning,
+            yield return new(FailoverChecks.ClientsElsewhere, CheckStatus.Warning,
                 $"switchover {away.RunId} has led the poolers to {away}, which is not of this cluster: they stay with that address when its server fails over",
                 "see that the address moves with its primary, or give the clients the poolers of that server");
         }
 
-        PreflightCheck[] late = [.. FailoverPlanner.Proxies(facts.View, false, new FailoverRequest())];
+        PreflightCheck[] late = [.. FailoverChecks.Proxies(facts.View, false, new FailoverRequest())];
         foreach (var check in late.Length > 0 || poolers.Length == 0 ? late : [new("PoolerFollows", CheckStatus.Passed, "the template of every pooler leads to whoever is the next primary")])
         {
             yield return check;

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using PgCluster.Engine.Operations;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 
@@ -46,11 +47,42 @@ public static class NodeSuspensions
         await lease.AbandonAsync().ConfigureAwait(false);
     }
 
-    /// <summary>Puts a node back into service; false when it was.</summary>
+    /// <summary>Removes a suspension and leaves no trace in the history; false when there was none.</summary>
     public static Task<bool> DeleteAsync(IClusterStore store, string node, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(store);
         return store.DeleteAsync(StoreKeys.SuspendedNodes + node, cancellationToken);
+    }
+
+    /// <summary>Puts a node back into service; what it was suspended for, or null when it was in service.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, or why the store does not do it.</exception>
+    public static async Task<NodeSuspension?> ResumeAsync(ClusterScope cluster, string node, string actor, CancellationToken cancellationToken)
+    {
+        var (store, _, config, time) = cluster;
+        var suspension = (await ReadAsync(store, cancellationToken).ConfigureAwait(false)).GetValueOrDefault(node);
+        if (suspension is null || !await DeleteAsync(store, node, cancellationToken).ConfigureAwait(false))
+        {
+            _ = config.Node(node);
+            return null;
+        }
+
+        var now = time.GetUtcNow();
+        await OperationHistory.TryAddAsync(
+            store,
+            new OperationReport
+            {
+                Id = Guid.CreateVersion7(now).ToString("n"),
+                Kind = "resume-node",
+                Cluster = config.Name,
+                Node = node,
+                Outcome = OperationOutcome.Succeeded,
+                Why = $"ended what {suspension.Owner} had asked for: {suspension.Why}",
+                Actor = actor,
+                StartedAt = now,
+                Steps = [],
+            },
+            config.Failover.UndoTimeout, time).ConfigureAwait(false);
+        return suspension;
     }
 
     /// <summary>Refuses a length that would be forgotten, or end before it begins, and a wait that nobody will see the end of.</summary>

@@ -32,5 +32,16 @@ internal static class CommonChecks
             "wait for it to finish", Reason.LockHeld)
         : new("LockFree", CheckStatus.Passed, "nobody else holds the cluster's lock");
 
+    public static PreflightCheck NodeKnown(ClusterView view, string node) => view.Nodes.Any(n => n.Name == node)
+        ? new("NodeKnown", CheckStatus.Passed, $"{node} is a node of {view.Cluster}")
+        : new("NodeKnown", CheckStatus.Failed, $"no node is named {node}; there are {string.Join(", ", view.Nodes.Select(n => n.Name))}",
+            "name one of these", Reason.NodeNotFound);
+
+    /// <summary>A plan for the cluster as it was seen, with its checks and without steps.</summary>
+    public static OperationPlan Judged(this ClusterView view, string kind, IReadOnlyList<PreflightCheck> checks) => new()
+    {
+        Kind = kind, Cluster = view.Cluster, From = view.Primary?.Name, Revision = view.PublishedPrimary?.ModRevision ?? 0, Checks = checks,
+    };
+
     private static string Who(string text) => text.Length > 0 ? text : "another tool";
 }

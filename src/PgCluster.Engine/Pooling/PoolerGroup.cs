@@ -66,9 +66,8 @@ internal sealed class PoolerGroup
     /// <summary>
     /// Refuses a plan whose step does not pause a pooler that serves clients now: they would lose their sessions. One that does not say so in half of the time of a look is left out, as it was by the plan.
     /// </summary>
-    public async Task RefuseUnplannedAsync(OperationPlan plan, string pauseStep, FailoverConfig options, TimeProvider time, CancellationToken cancellationToken)
+    public async Task RefuseUnplannedAsync(IEnumerable<string> planned, FailoverConfig options, TimeProvider time, CancellationToken cancellationToken)
     {
-        var planned = plan.Steps.Where(s => s.Name == pauseStep).SelectMany(s => s.Node.Split(','));
         using var budget = new CancellationTokenSource(options.HealthCheckTimeout / 2, time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
         var serving = await WhichAsync([.. Names.Except(planned)], async name =>

@@ -25,7 +25,7 @@ internal static partial class SwitchoverPreflight
                 "changes of the source's schema since the interrupted run began", changes.Remedy) with { Reason = Reason.SchemaChanged }
             : Pass("SchemaChanges", "none");
 
-        var brings = SwitchoverPlanner.BringsSettings(options);
+        var brings = DatabaseMove.BringsSettings(options);
         yield return Some("DatabaseSettings", CheckStatus.Warning,
             [.. source.Settings.Except(target.Settings).Where(s => !(brings && target.Superuser && s.IsBroughtTo(target.Settings))).Select(s => s.Name)],
             "settings and rights of the source's database that the target lacks or has otherwise"

@@ -35,7 +35,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         await lab.KillAsync("agent-" + moved.NewPrimary);
         await lab.EndPostmasterAsync(moved.NewPrimary!, UnixSignal.Kill);
         await using var named = lab.As(lab.People.Client);
-        await Poll.UntilAsync("its lease has ended", async () => (await named.PlanFailoverAsync(forced, Token)).Steps.Count > 0);
+        await Poll.UntilAsync("its lease has ended", async () => (await named.PrepareAsync(forced, Token)).Plan.Steps.Count > 0);
         Assert.Equal(Reason.NotPermitted, (await Assert.ThrowsAsync<PgClusterException>(() => RunAsync(plain, forced))).Reason);
 
         // What the caller's own file says counts for nothing at the agent.
@@ -49,7 +49,7 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
 
         static async Task<OperationReport> RunAsync(ClusterConnection cluster, FailoverRequest request) =>
-            await cluster.RunFailoverAsync(await cluster.PlanFailoverAsync(request, Token), request, null, Token);
+            await (await cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
     }
 
     [Fact]

@@ -30,7 +30,7 @@ public sealed class GuardedLab : ClusterLab
     {
         await WaitUntilLedAsync();
         string? standby = null;
-        await Poll.UntilAsync("a failover may run", async () => (standby = await Cluster.PlanFailoverAsync(await ToOtherAsync(), Token) is { Steps.Count: > 0 } plan ? plan.To : null) is not null);
+        await Poll.UntilAsync("a failover may run", async () => (standby = (await Cluster.PrepareAsync(await ToOtherAsync(), Token)).Plan is { Steps.Count: > 0 } plan ? plan.To : null) is not null);
         return standby!;
 
         async Task<FailoverRequest> ToOtherAsync() => new() { Target = await PrimaryAsync() == "pg01" ? "pg02" : "pg01" };

@@ -34,13 +34,13 @@ public sealed partial class AgentRoleTests(RepairLab lab) : IClassFixture<Repair
         foreach (var method in new[] { RepairMethod.Rewind, RepairMethod.Clone })
         {
             var failover = new FailoverRequest { Actor = "it@here" };
-            var moved = await cluster.RunFailoverAsync(await cluster.PlanFailoverAsync(failover, Token), failover, null, Token);
+            var moved = await (await cluster.PrepareAsync(failover, Token)).RunAsync(null, Token);
             Assert.True(moved.Outcome == OperationOutcome.Succeeded, moved.Error);
             await lab.WaitUntilLedAndSoundAsync();
             var node = lab.Config.Nodes.First(n => n.Name != moved.NewPrimary).Name;
             await lab.DivergeAsync(node, user);
             var repair = new RepairRequest { Node = node, Method = method, Actor = "it@here" };
-            var report = await cluster.RunRepairAsync(await cluster.PlanRepairAsync(repair, Token), repair, null, Token);
+            var report = await (await cluster.PrepareAsync(repair, Token)).RunAsync(null, Token);
             Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
             await lab.WaitUntilLedAndSoundAsync();
         }

@@ -302,7 +302,7 @@ public class ClusterLab : IAsyncLifetime
         {
             try
             {
-                await Cluster.PlanFailoverAsync(new FailoverRequest { Actor = "it@here", Why = "nothing: nobody follows it" }, CancellationToken.None);
+                await Cluster.PrepareAsync(new FailoverRequest { Actor = "it@here", Why = "nothing: nobody follows it" }, CancellationToken.None);
                 return (await Cluster.GetNodesAsync(CancellationToken.None)).All(n => n.State == NodeState.Running)
                     && (await Cluster.GetPoolersAsync(CancellationToken.None)).All(p => p.State == PoolerState.Active);
             }

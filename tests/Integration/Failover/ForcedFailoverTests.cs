@@ -30,8 +30,8 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
 
         // Under its agent's dead hand its pooler cannot be paused; Force goes on without it.
         var request = new FailoverRequest { Force = true, Why = "host gone", Actor = "it" };
-        var plan = await lab.Cluster.PlanFailoverAsync(request, Token);
-        var report = await lab.Cluster.RunFailoverAsync(plan, request, null, Token);
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error} {string.Join(" | ", report.Steps)}");
         Assert.True(report.Forced);
@@ -123,7 +123,7 @@ public sealed class ForcedFailoverTests(ManualLab lab) : IClassFixture<ManualLab
     }
 
     private async Task<PgClusterException?> RefusalAsync(FailoverRequest request) =>
-        ClusterConnection.RefusalOf(await lab.Cluster.PlanFailoverAsync(request, Token));
+        (await lab.Cluster.PrepareAsync(request, Token)).Plan.Refusal;
 
     private async Task<ClusterNode> NodeAsync(string name) => (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == name);
 }

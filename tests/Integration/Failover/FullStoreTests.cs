@@ -29,7 +29,7 @@ public sealed class FullStoreTests(FastLeaderLab lab)
             });
 
             Assert.Contains(await lab.Cluster.CheckAsync(Token), c => c is { Name: "StoreSpace", Status: CheckStatus.Failed, Reason: Reason.StoreFull });
-            Assert.Contains((await lab.Cluster.PlanFailoverAsync(new FailoverRequest(), Token)).Checks, c => c is { Status: CheckStatus.Failed, Reason: Reason.StoreFull });
+            Assert.Contains((await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Checks, c => c is { Status: CheckStatus.Failed, Reason: Reason.StoreFull });
         }
         finally
         {

@@ -27,7 +27,7 @@ public sealed class InheritedSettingsTests(FastLeaderLab lab)
             Assert.Contains(await lab.Cluster.CheckAsync(Token), c => c.Name == "RecoveryTarget" && c.Status == CheckStatus.Warning && c.Evidence.Contains("recovery_target_time", StringComparison.Ordinal));
 
             var request = new FailoverRequest { Actor = "it@here" };
-            var report = await lab.Cluster.RunFailoverAsync(await lab.Cluster.PlanFailoverAsync(request, Token), request, null, Token);
+            var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
             Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
             await CommitAsync();
             await lab.WaitUntilLedAndSoundAsync();

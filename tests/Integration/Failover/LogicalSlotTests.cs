@@ -79,7 +79,7 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
         await ExecuteAsync("SELECT pg_create_logical_replication_slot('it_lost', 'test_decoding')");
         try
         {
-            var plan = await lab.Cluster.PlanFailoverAsync(new FailoverRequest(), Token);
+            var plan = (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan;
             var unlogged = plan.Checks.Single(c => c.Name == "UnloggedTables");
             Assert.Equal((CheckStatus.Warning, true), (unlogged.Status, unlogged.Evidence.EndsWith("postgres.public.it_carts", StringComparison.Ordinal)));
             var slots = plan.Checks.Single(c => c.Name == "Slots");
@@ -110,16 +110,16 @@ public sealed class LogicalSlotTests(FastLeaderLab lab)
     private async Task RestartPendingAsync()
     {
         var request = new RestartRequest { PendingOnly = true, Actor = "it@here" };
-        if (await lab.Cluster.PlanRestartAsync(request, Token) is { Steps.Count: > 0 } plan)
+        if (await lab.Cluster.PrepareAsync(request, Token) is { Plan.Steps.Count: > 0 } restart)
         {
-            var report = await lab.Cluster.RunRestartAsync(plan, request, null, Token);
+            var report = await restart.RunAsync(null, Token);
             Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         }
     }
 
     private async Task FailOverAsync(FailoverRequest request)
     {
-        var report = await lab.Cluster.RunFailoverAsync(await lab.Cluster.PlanFailoverAsync(request, Token), request, null, Token);
+        var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 

@@ -31,13 +31,13 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
         Assert.Equal([suspension], (await lab.Cluster.GetClusterAsync(Token)).SuspendedNodes);
         Assert.Equal("Suspended", (await lab.Cluster.GetNodeHealthAsync(Token)).Single(h => h.Name == node).Administrative);
         Assert.Contains("a new disk", string.Join(", ", (await lab.Cluster.RehearseElectionAsync(Token)).Candidates.Single(c => c.Node == node).Reasons), StringComparison.Ordinal);
-        Assert.Contains("a new disk", string.Join(", ", (await lab.Cluster.PlanFailoverAsync(new FailoverRequest(), Token)).Candidates.Single(c => c.Node == node).Reasons), StringComparison.Ordinal);
+        Assert.Contains("a new disk", string.Join(", ", (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Candidates.Single(c => c.Node == node).Reasons), StringComparison.Ordinal);
         Assert.Equal(other, (await lab.Cluster.FindReadNodeAsync(new ReadRequest(), Token)).Name);
         await Poll.UntilAsync("its agent says so", async () => await ReplicaAsync(node) == HttpStatusCode.ServiceUnavailable);
         Assert.Equal(HttpStatusCode.OK, await ReplicaAsync(other));
 
         // Without the other one the policy would not hold.
-        var refused = Client.ClusterConnection.RefusalOf(await lab.Cluster.PlanNodeSuspensionAsync(new NodeSuspensionRequest { Node = other, Why = "too", Actor = "it@here" }, Token));
+        var refused = (await lab.Cluster.PrepareAsync(new NodeSuspensionRequest { Node = other, Why = "too", Actor = "it@here" }, Token)).Plan.Refusal;
         Assert.Equal(Reason.NodeNeeded, refused?.Reason);
 
         // The primary is lost, and only the other one takes over, however well this one is.
@@ -62,9 +62,10 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
         await lab.WaitForListAsync(node, "one standby is named", l => l.Count == 1);
         await using var meter = await lab.StartWritersAsync(8);
         var request = new NodeSuspensionRequest { Node = node, Drain = true, Length = TimeSpan.FromMinutes(10), Why = "a new kernel", Actor = "it@here" };
-        var plan = await lab.Cluster.PlanNodeSuspensionAsync(request, Token);
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
+        var plan = operation.Plan;
 
-        var (report, suspension) = await lab.Cluster.RunNodeSuspensionAsync(plan, request, null, Token);
+        var (report, suspension) = (await operation.RunAsync(null, Token), operation.Details);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         Assert.Equal((node, plan.To), (report.OldPrimary, report.NewPrimary));
@@ -122,12 +123,13 @@ public sealed class NodeSuspensionTests(AvailabilityLab lab)
     {
         var request = new NodeSuspensionRequest { Node = "pg01", Length = TimeSpan.FromSeconds(seconds), DrainTimeout = TimeSpan.FromSeconds(drain), Why = "w", Actor = "it@here" };
 
-        Assert.Equal(Reason.InvalidArgument, (await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.PlanNodeSuspensionAsync(request, Token))).Reason);
+        Assert.Equal(Reason.InvalidArgument, (await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.PrepareAsync(request, Token))).Reason);
     }
 
     private async Task<NodeSuspension> SuspendAsync(NodeSuspensionRequest request)
     {
-        var (report, suspension) = await lab.Cluster.RunNodeSuspensionAsync(await lab.Cluster.PlanNodeSuspensionAsync(request, Token), request, null, Token);
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
+        var (report, suspension) = (await operation.RunAsync(null, Token), operation.Details);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         return suspension!;
     }

@@ -112,18 +112,18 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
         OperationPlan plan = null!;
         await Poll.UntilAsync("the open transaction is a blocker", async () =>
         {
-            plan = await quick.PlanFailoverAsync(new FailoverRequest { BlockerPolicy = BlockerPolicy.Abort }, Token);
+            plan = (await quick.PrepareAsync(new FailoverRequest { BlockerPolicy = BlockerPolicy.Abort }, Token)).Plan;
             return plan.Blockers.Count > 0;
         });
 
         Assert.Contains(plan.Blockers, b => b.Pid == pid && b.State == "idle in transaction");
-        var refusal = ClusterConnection.RefusalOf(plan);
+        var refusal = plan.Refusal;
         Assert.Equal(Reason.BlockedBySessions, refusal!.Reason);
         Assert.Contains(pid.ToString(CultureInfo.InvariantCulture), refusal.Message, StringComparison.Ordinal);
 
         var request = new FailoverRequest { BlockerPolicy = BlockerPolicy.Terminate };
         await using var impatient = ClusterConnection.Open(lab.Info.ConfigFile, new Dictionary<string, string> { ["failover.pause_timeout"] = "2s" });
-        var report = await impatient.RunFailoverAsync(await impatient.PlanFailoverAsync(request, Token), request, null, Token);
+        var report = await (await impatient.PrepareAsync(request, Token)).RunAsync(null, Token);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         Assert.Contains("1 sessions terminated", report.Steps.Single(s => s.Name == "pause").Detail, StringComparison.Ordinal);
@@ -150,12 +150,12 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     {
         await lab.WaitUntilSoundAsync();
         var request = new FailoverRequest();
-        var plan = await lab.Cluster.PlanFailoverAsync(request, Token);
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
         await lab.FailOverAsync(request);
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
 
-        var report = await lab.Cluster.RunFailoverAsync(plan, request, null, Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.Equal((OperationOutcome.RolledBack, Reason.PlanStale), (report.Outcome, report.ErrorReason));
         Assert.Equal(primary, await lab.PrimaryAsync());

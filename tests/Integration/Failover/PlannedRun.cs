@@ -7,8 +7,8 @@ internal static class PlannedRun
 {
     public static async Task<OperationReport> FailOverAsync(this ClusterLab lab, FailoverRequest request)
     {
-        var plan = await lab.Cluster.PlanFailoverAsync(request, ClusterLab.Token);
-        var report = await lab.Cluster.RunFailoverAsync(plan, request, null, ClusterLab.Token);
+        var operation = await lab.Cluster.PrepareAsync(request, ClusterLab.Token);
+        var report = await operation.RunAsync(null, ClusterLab.Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error} {string.Join(" | ", report.Steps)}");
         return report;
     }

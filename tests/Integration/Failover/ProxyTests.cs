@@ -88,7 +88,7 @@ public sealed class ProxyTests(ClusterLab lab)
         try
         {
             await Poll.UntilAsync("the mistake is seen", async () => (await lab.Cluster.CheckAsync(Token)).Any(IsIt));
-            var refused = (await lab.Cluster.PlanFailoverAsync(new FailoverRequest(), Token)).Checks.Single(IsIt);
+            var refused = (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Checks.Single(IsIt);
             Assert.Contains($"{template}", refused.Evidence, StringComparison.Ordinal);
             Assert.Contains("line ", refused.Evidence, StringComparison.Ordinal);
         }
@@ -116,7 +116,7 @@ public sealed class ProxyTests(ClusterLab lab)
             await Poll.UntilAsync("the mistake is seen", async () => (await lab.Cluster.CheckAsync(Token)).Any(c => c is { Name: "PoolerFollows", Status: CheckStatus.Failed }));
             var from = lab.PortOf(await lab.PrimaryAsync());
             var request = new FailoverRequest { Force = true };
-            var failover = lab.Cluster.RunFailoverAsync(await lab.Cluster.PlanFailoverAsync(request, Token), request, null, Token);
+            var failover = (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
             other = Task.Run(
                 async () =>
                 {

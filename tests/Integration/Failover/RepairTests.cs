@@ -19,7 +19,8 @@ public sealed class RepairTests(RepairLab lab) : IClassFixture<RepairLab>
         await lab.DivergeAsync(node);
 
         var request = new RepairRequest { Node = node, Why = "it went its own way", Actor = "it@here", KeepCopy = true };
-        var plan = await lab.Cluster.PlanRepairAsync(request, Token);
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
+        var plan = operation.Details;
         Assert.Equal((RepairMethod.Rewind, primary, true, true), (plan.Method, plan.Upstream, plan.Needed, plan.Discards));
         Assert.Equal(plan.UpstreamTimeline + 1, plan.Timeline);
         Assert.Equal(plan.ForkLsn, plan.DiscardedFrom);
@@ -29,13 +30,14 @@ public sealed class RepairTests(RepairLab lab) : IClassFixture<RepairLab>
         Assert.Equal(["lock", "recheck", "rewind", "stream"], plan.Operation.Steps.Select(s => s.Name));
 
         // What only follows cannot help it, and nothing has happened to it yet.
-        var follow = await lab.Cluster.PlanRepairAsync(request with { Method = RepairMethod.Follow }, Token);
+        var followOperation = await lab.Cluster.PrepareAsync(request with { Method = RepairMethod.Follow }, Token);
+        var follow = followOperation.Details;
         Assert.Null(follow.Method);
-        var refused = await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.RunRepairAsync(follow, request, null, Token));
+        var refused = await Assert.ThrowsAsync<PgClusterException>(() => followOperation.RunAsync(null, Token));
         Assert.Equal((Reason.PreflightFailed, node), (refused.Reason, refused.Target));
         Assert.Equal(NodeState.Stopped, (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == node).State);
 
-        var report = await lab.Cluster.RunRepairAsync(plan, request, null, Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         Assert.Equal(("repair", node, primary), (report.Kind, report.Node, report.NewPrimary));
@@ -61,16 +63,17 @@ public sealed class RepairTests(RepairLab lab) : IClassFixture<RepairLab>
         var node = lab.Config.Nodes.Last(n => n.Name != primary).Name;
         var request = new RepairRequest { Node = node, Actor = "it@here" };
 
-        var none = await lab.Cluster.PlanRepairAsync(request, Token);
+        var noneOperation = await lab.Cluster.PrepareAsync(request, Token);
+        var none = noneOperation.Details;
         Assert.Equal((false, $"it streams from {primary}"), (none.Needed, none.Why));
-        var refused = await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.RunRepairAsync(none, request, null, Token));
+        var refused = await Assert.ThrowsAsync<PgClusterException>(() => noneOperation.RunAsync(null, Token));
         Assert.Equal(Reason.InvalidArgument, refused.Reason);
 
         request = request with { Method = RepairMethod.Clone };
         var before = lab.Postmaster(node);
         var inode = InodeOf(node);
-        var plan = await lab.Cluster.PlanRepairAsync(request, Token);
-        var report = await lab.Cluster.RunRepairAsync(plan, request, null, Token);
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         Assert.NotEqual(before, lab.Postmaster(node));
@@ -108,14 +111,14 @@ public sealed class RepairTests(RepairLab lab) : IClassFixture<RepairLab>
         var primary = await lab.PrimaryAsync();
         var node = lab.Config.Nodes.Last(n => n.Name != primary).Name;
         var request = new RepairRequest { Node = node, Method = RepairMethod.Clone, Actor = "it@here" };
-        var plan = await lab.Cluster.PlanRepairAsync(request, Token);
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
         var failover = new FailoverRequest { Target = lab.Config.Nodes.First(n => n.Name != primary).Name, Actor = "it@here" };
-        var moved = await lab.Cluster.RunFailoverAsync(await lab.Cluster.PlanFailoverAsync(failover, Token), failover, null, Token);
+        var moved = await (await lab.Cluster.PrepareAsync(failover, Token)).RunAsync(null, Token);
         Assert.True(moved.Outcome == OperationOutcome.Succeeded, moved.Error);
         await lab.WaitUntilSoundAsync();
         var postmaster = lab.Postmaster(node);
 
-        var report = await lab.Cluster.RunRepairAsync(plan, request, null, Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.Equal((OperationOutcome.RolledBack, Reason.PlanStale), (report.Outcome, report.ErrorReason));
         Assert.Equal(postmaster, lab.Postmaster(node));
@@ -123,7 +126,7 @@ public sealed class RepairTests(RepairLab lab) : IClassFixture<RepairLab>
     }
 
     private async Task<Reason?> RefusalAsync(string node) =>
-        Client.ClusterConnection.RefusalOf((await lab.Cluster.PlanRepairAsync(new RepairRequest { Node = node, Method = RepairMethod.Clone }, Token)).Operation)?.Reason;
+        (await lab.Cluster.PrepareAsync(new RepairRequest { Node = node, Method = RepairMethod.Clone }, Token)).Details.Operation.Refusal?.Reason;
 
     private string InodeOf(string node) => new DirectoryInfo(Path.Combine(lab.Info.Servers.Single(s => s.Name == node).DataDirectory, "global")).CreationTimeUtc.ToString("O", CultureInfo.InvariantCulture);
 }

@@ -42,7 +42,7 @@ public sealed class RestartTests(FastLeaderLab lab)
         Assert.Equal((leader.Node, leader.Term), ((await LeaderAsync()).Node, (await LeaderAsync()).Term));
         Assert.Empty(before.Intersect(Postmasters()));
         Assert.Equal(limit, await LimitAsync(primary));
-        Assert.Empty((await lab.Cluster.PlanRestartAsync(new RestartRequest { PendingOnly = true }, Token)).Steps);
+        Assert.Empty((await lab.Cluster.PrepareAsync(new RestartRequest { PendingOnly = true }, Token)).Plan.Steps);
     }
 
     [Fact]
@@ -50,12 +50,13 @@ public sealed class RestartTests(FastLeaderLab lab)
     public async Task A_standby_that_does_not_come_back_ends_the_round()
     {
         await lab.WaitUntilSoundAsync();
-        var plan = await lab.Cluster.PlanRestartAsync(new RestartRequest(), Token);
+        var operation = await lab.Cluster.PrepareAsync(new RestartRequest { Actor = "it@here" }, Token);
+        var plan = operation.Plan;
         var order = plan.Node!.Split(',');
         Break(order[0]);
         var untouched = order[1..].Select(lab.Postmaster).ToArray();
 
-        var report = await lab.Cluster.RunRestartAsync(plan, new RestartRequest { Actor = "it@here" }, null, Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.Equal((OperationOutcome.NeedsOperator, Reason.PostgresUnavailable), (report.Outcome, report.ErrorReason));
         Assert.Contains(order[0], report.Error, StringComparison.Ordinal);
@@ -74,7 +75,7 @@ public sealed class RestartTests(FastLeaderLab lab)
         var request = new RestartRequest { Nodes = [primary], Actor = "it@here" };
         await using var meter = await lab.StartWritersAsync(8);
 
-        var report = await lab.Cluster.RunRestartAsync(await lab.Cluster.PlanRestartAsync(request, Token), request, null, Token);
+        var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
 
         Assert.Equal((OperationOutcome.NeedsOperator, Reason.PostgresUnavailable), (report.Outcome, report.ErrorReason));
         await Poll.UntilAsync("another node leads and serves", async () => await lab.PrimaryAsync() is var next && next != primary && next != "nobody"
@@ -94,7 +95,7 @@ public sealed class RestartTests(FastLeaderLab lab)
         var (stays, goes) = (lab.Postmaster(primary), lab.Postmaster(standby));
         var request = new RestartRequest { Nodes = [standby], Actor = "it@here" };
 
-        var report = await lab.Cluster.RunRestartAsync(await lab.Cluster.PlanRestartAsync(request, Token), request, null, Token);
+        var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         Assert.Null(report.PausedSeconds);
@@ -116,9 +117,10 @@ public sealed class RestartTests(FastLeaderLab lab)
             await using var meter = await lab.StartWritersAsync(4);
             var config = ClusterConfiguration.Load(
                 lab.Info.ConfigFile, new Dictionary<string, string> { ["failover.pause_timeout"] = "2s", ["failover.migrate_timeout"] = "4s" }).Config;
-            var flow = new FailoverFlow(lab.Store, lab.Peers, config, TimeProvider.System);
             var request = new FailoverRequest { Actor = "it" };
-            var report = await flow.RunAsync((await flow.AssessAsync(request, Token)).Plan, request, null, Token);
+            var operation = FailoverOperation.For(new(lab.Store, lab.Peers, config, TimeProvider.System), request);
+            await operation.PlanAsync(Token);
+            var report = await operation.RunAsync(null, Token);
 
             Assert.True((report.Outcome, report.ErrorReason) == (OperationOutcome.RolledBack, Reason.StepTimeout), string.Join(" | ", report.Steps));
             await lab.WaitUntilSoundAsync();
@@ -136,7 +138,7 @@ public sealed class RestartTests(FastLeaderLab lab)
         {
             await ExecuteAsync(primary, $"ALTER SYSTEM SET archive_mode = {mode}");
             var restart = new RestartRequest { Nodes = [primary], Actor = "it@here" };
-            var report = await lab.Cluster.RunRestartAsync(await lab.Cluster.PlanRestartAsync(restart, Token), restart, null, Token);
+            var report = await (await lab.Cluster.PrepareAsync(restart, Token)).RunAsync(null, Token);
             Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
             await lab.WaitUntilSoundAsync();
         }
@@ -146,7 +148,7 @@ public sealed class RestartTests(FastLeaderLab lab)
     {
         var request = new RestartRequest { PendingOnly = true, Why = "it", Actor = "it@here" };
         await using var meter = await lab.StartWritersAsync(16);
-        var report = await lab.Cluster.RunRestartAsync(await lab.Cluster.PlanRestartAsync(request, Token), request, null, Token);
+        var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
         var gap = await meter.StopAsync(CancellationToken.None);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         Assert.Equal(3, report.Steps.Count(s => s is { Name: "restart", Succeeded: true }));

@@ -39,13 +39,13 @@ public sealed class TlsTests(ClusterLab lab) : IClassFixture<ClusterLab>
             ["tls.cert_file"] = ours.Client.CertFile!,
             ["tls.key_file"] = ours.Client.KeyFile!,
         });
-        OperationPlan plan = null!;
+        IOperation failover = null!;
         await Poll.UntilAsync("a failover may run", async () =>
         {
-            plan = await cluster.PlanFailoverAsync(new FailoverRequest(), Token);
-            return plan.Steps.Count > 0;
+            failover = await cluster.PrepareAsync(new FailoverRequest(), Token);
+            return failover.Plan.Steps.Count > 0;
         });
-        var report = await cluster.RunFailoverAsync(plan, new FailoverRequest(), null, Token);
+        var report = await failover.RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
 
         Assert.All(await lab.Cluster.GetNodesAsync(Token), n => Assert.Equal(NodeState.Unreachable, n.State));

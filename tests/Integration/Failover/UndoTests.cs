@@ -119,7 +119,8 @@ public sealed class UndoTests(ClusterLab lab)
     {
         await lab.WaitUntilSoundAsync();
         var request = new FailoverRequest();
-        var plan = await lab.Cluster.PlanFailoverAsync(request, Token);
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
+        var plan = operation.Plan;
         var target = lab.Postmaster(plan.To!);
         var primary = lab.Postmaster(plan.From!);
         await using var meter = await lab.StartWritersAsync(4);
@@ -129,7 +130,7 @@ public sealed class UndoTests(ClusterLab lab)
         target.Signal(UnixSignal.Kill);
         await target.WaitForExitAsync(TimeProvider.System, Token);
 
-        var report = await lab.Cluster.RunFailoverAsync(plan, request, null, Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.Equal(OperationOutcome.RolledBack, report.Outcome);
         Assert.Contains(report.ErrorReason!.Value, (Reason[])[Reason.NoEligibleCandidate, Reason.PlanStale, Reason.AgentUnreachable]);
@@ -163,7 +164,7 @@ public sealed class UndoTests(ClusterLab lab)
     private async Task<OperationReport> RunAsync(IOperationObserver observer, CancellationToken cancellationToken)
     {
         var request = new FailoverRequest();
-        return await lab.Cluster.RunFailoverAsync(await lab.Cluster.PlanFailoverAsync(request, Token), request, observer, cancellationToken);
+        return await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(observer, cancellationToken);
     }
 
     private Task<OperationReport> RunAsync(string step, bool carriedOut) => RunAsync(new FaultyPeers(lab.Peers, step, carriedOut));
@@ -171,11 +172,11 @@ public sealed class UndoTests(ClusterLab lab)
     private async Task<OperationReport> RunAsync(FaultyPeers peers, params (string Path, string Value)[] options)
     {
         var config = ClusterConfiguration.Load(lab.Info.ConfigFile, options.ToDictionary(o => o.Path, o => o.Value)).Config;
-        var flow = new FailoverFlow(lab.Store, peers, config, TimeProvider.System);
         var request = new FailoverRequest { Actor = "it" };
-        var assessment = await flow.AssessAsync(request, Token);
-        Assert.Null(assessment.Refusal);
-        return await flow.RunAsync(assessment.Plan, request, null, Token);
+        var operation = FailoverOperation.For(new(lab.Store, peers, config, TimeProvider.System), request);
+        var plan = await operation.PlanAsync(Token);
+        Assert.Null(plan.Refusal);
+        return await operation.RunAsync(null, Token);
     }
 
     /// <summary>Does something when a step begins.</summary>

@@ -27,30 +27,31 @@ public sealed class AdoptionTests(AdoptionLab lab) : IClassFixture<AdoptionLab>
         await Poll.UntilAsync("pg03 streams under another name", async () => await StreamingAsync() == "pg02,walreceiver");
         var before = await StartedAsync();
 
-        var plan = await lab.Cluster.PlanInitializeAsync(new InitializeRequest(), Token);
+        var operation = await lab.Cluster.PrepareAsync(new InitializeRequest { Why = "a test", Actor = "me@here" }, Token);
+        var plan = operation.Plan;
         Assert.DoesNotContain(plan.Checks, c => c.Status == CheckStatus.Failed);
-        Assert.Equal("pg03", plan.Steps.Single(s => s.Name == InitializeSteps.Names).Node);
+        Assert.Equal("pg03", plan.Steps.Single(s => s.Name == "names").Node);
         Assert.Equal("pg02,walreceiver", await StreamingAsync());
         Assert.Null(await lab.Store.GetAsync(StoreKeys.Cluster, Token));
 
-        var report = await lab.Cluster.RunInitializeAsync(plan, new InitializeRequest { Why = "a test", Actor = "me@here" }, null, Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         Assert.Equal(before, await StartedAsync());
         Assert.Equal("pg02,pg03", await StreamingAsync());
-        Assert.Contains("no server was restarted", report.Steps.Single(s => s.Name == InitializeSteps.Stream).Detail, StringComparison.Ordinal);
+        Assert.Contains("no server was restarted", report.Steps.Single(s => s.Name == "stream").Detail, StringComparison.Ordinal);
         Assert.Equal("pg01", LeaderRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Leader, Token))?.Value)?.Node);
         Assert.Equal("me@here", ClusterIdentity.FromJson((await lab.Store.GetAsync(StoreKeys.Cluster, Token))?.Value)?.By);
         Assert.Contains(await lab.Cluster.GetHistoryAsync(Token), r => r is { Kind: "initialize", Why: "a test" });
 
-        var again = await lab.Cluster.PlanInitializeAsync(new InitializeRequest(), Token);
+        var again = (await lab.Cluster.PrepareAsync(new InitializeRequest(), Token)).Plan;
         Assert.Empty(again.Steps);
         Assert.Equal(CheckStatus.Failed, again.Checks.Single(c => c.Name == "NotInitialized").Status);
 
         // Now it is a cluster like any other.
-        await Poll.UntilAsync("the failover may run", async () => (await lab.Cluster.PlanFailoverAsync(new FailoverRequest { Target = "pg03" }, Token)).Steps.Count > 0);
+        await Poll.UntilAsync("the failover may run", async () => (await lab.Cluster.PrepareAsync(new FailoverRequest { Target = "pg03" }, Token)).Plan.Steps.Count > 0);
         var request = new FailoverRequest { Target = "pg03" };
-        var failover = await lab.Cluster.RunFailoverAsync(await lab.Cluster.PlanFailoverAsync(request, Token), request, null, Token);
+        var failover = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
         Assert.True(failover.Outcome == OperationOutcome.Succeeded, failover.Error);
         Assert.Equal("pg03", await lab.PrimaryAsync());
     }

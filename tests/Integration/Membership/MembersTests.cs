@@ -24,26 +24,29 @@ public sealed class MembersTests(MembersLab lab)
         var postmaster = lab.Postmaster(primary);
         await lab.StartAgentOfAsync("pg04");
         var request = Request("pg04") with { Why = "a test", Actor = "me@here" };
-        var plan = await lab.Cluster.PlanAddNodeAsync(request, Token);
-        Assert.Equal([MembershipSteps.Member, MembershipSteps.Agents, MembershipSteps.Stream], plan.Steps.Select(s => s.Name));
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
+        var plan = operation.Plan;
+        Assert.Equal(["member", "agents", "stream"], plan.Steps.Select(s => s.Name));
 
-        var added = await lab.Cluster.RunAddNodeAsync(plan, request, null, Token);
+        var second = await lab.Cluster.PrepareAsync(request, Token);
+        var added = await operation.RunAsync(null, Token);
 
         Assert.True(added.Outcome == OperationOutcome.Succeeded, added.Error);
         var node = (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == "pg04");
         Assert.Equal((NodeRole.Standby, NodeState.Running, primary, "zone4", 3), (node.Role, node.State, node.Upstream, node.FailureDomain, node.Weight));
         await Poll.UntilAsync("commits wait for pg04 too", async () => await WaitedForAsync("pg04"));
         Assert.Equal((primary, postmaster), (await lab.PrimaryAsync(), lab.Postmaster(primary)));
-        Assert.Equal(Reason.PlanStale, (await lab.Cluster.RunAddNodeAsync(plan with { Id = "stale" }, request, null, Token)).ErrorReason);
+        Assert.Equal(Reason.PlanStale, (await second.RunAsync(null, Token)).ErrorReason);
+        Assert.Equal(Reason.PlanStale, (await Assert.ThrowsAsync<PgClusterException>(() => operation.RunAsync(null, Token))).Reason);
         Assert.Equal(Reason.InvalidArgument, (await Assert.ThrowsAsync<PgClusterException>(async () =>
-            await lab.Cluster.RunAddNodeAsync(await lab.Cluster.PlanAddNodeAsync(request, Token), request, null, Token))).Reason);
+            await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token))).Reason);
 
         var removal = new RemoveNodeRequest { Name = "pg04", StopServer = true, Actor = "me@here" };
-        var removed = await lab.Cluster.RunRemoveNodeAsync(await lab.Cluster.PlanRemoveNodeAsync(removal, Token), removal, null, Token);
+        var removed = await (await lab.Cluster.PrepareAsync(removal, Token)).RunAsync(null, Token);
 
         Assert.True(removed.Outcome == OperationOutcome.Succeeded, removed.Error);
         Assert.Equal(
-            [MembershipSteps.Lock, MembershipSteps.Policy, MembershipSteps.Remove, MembershipSteps.Agents, MembershipSteps.Stop],
+            ["lock", "policy", "remove", "agents", "stop"],
             removed.Steps.Where(s => s.Phase == StepPhase.Run).Select(s => s.Name));
         Assert.False(await WaitedForAsync("pg04"));
         await Poll.UntilAsync("its server has stopped", () => DataDirectoryProcesses.FindPostmaster(request.DataDirectory) is null);
@@ -65,7 +68,7 @@ public sealed class MembersTests(MembersLab lab)
         var control = Path.Combine(request.DataDirectory, "global", "pg_control");
         var before = SHA256.HashData(await File.ReadAllBytesAsync(control, Token));
 
-        var report = await lab.Cluster.RunAddNodeAsync(await lab.Cluster.PlanAddNodeAsync(request, Token), request, null, Token);
+        var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
 
         Assert.Equal((OperationOutcome.RolledBack, Reason.ForeignServer), (report.Outcome, report.ErrorReason));
         Assert.Contains("is of another cluster", report.Error, StringComparison.Ordinal);
@@ -80,7 +83,7 @@ public sealed class MembersTests(MembersLab lab)
     public async Task The_primary_is_not_removed()
     {
         await lab.WaitUntilSoundAsync();
-        var plan = await lab.Cluster.PlanRemoveNodeAsync(new RemoveNodeRequest { Name = await lab.PrimaryAsync() }, Token);
+        var plan = (await lab.Cluster.PrepareAsync(new RemoveNodeRequest { Name = await lab.PrimaryAsync() }, Token)).Plan;
 
         Assert.Empty(plan.Steps);
         Assert.Contains("Invoke-PgFailover", plan.Checks.Single(c => c.Name == "NotThePrimary").Remedy, StringComparison.Ordinal);

@@ -27,15 +27,16 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
         await LeavesNothingOfAnInitdbThatFailsAsync();
         await DiscardsNothingOfOthersAsync();
 
-        var plan = await lab.Cluster.PlanInitializeAsync(Request, Token);
+        var operation = await lab.Cluster.PrepareAsync(Request, Token);
+        var plan = operation.Plan;
         Assert.DoesNotContain(plan.Checks, c => c.Status == CheckStatus.Failed);
-        var report = await lab.Cluster.RunInitializeAsync(plan, Request, null, Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         Assert.Equal(
-            [InitializeSteps.Lock, InitializeSteps.Recheck, InitializeSteps.Make, InitializeSteps.Begin, InitializeSteps.Lead, InitializeSteps.Stream],
+            ["lock", "recheck", "initdb", "begin", "lead", "stream"],
             report.Steps.Where(s => s.Phase == StepPhase.Run).Select(s => s.Name));
-        Assert.Equal("pg01, pg03 stream", report.Steps.Single(s => s.Name == InitializeSteps.Stream).Detail);
+        Assert.Equal("pg01, pg03 stream", report.Steps.Single(s => s.Name == "stream").Detail);
         Assert.Equal("pg01,pg03", await StreamingFromAsync("pg02"));
         Assert.Equal("2", await QueryAsync("pg02", "SELECT count(*)::text FROM pg_replication_slots WHERE active"));
         Assert.Equal("on C.UTF-8 UTF8 replica on", await QueryAsync(
@@ -47,7 +48,7 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
         await NobodyGetsInWithoutThePasswordAsync();
         await KeepsTheSecretAsync(report);
 
-        var again = await lab.Cluster.PlanInitializeAsync(Request, Token);
+        var again = (await lab.Cluster.PrepareAsync(Request, Token)).Plan;
         Assert.Empty(again.Steps);
         Assert.Equal(CheckStatus.Failed, again.Checks.Single(c => c.Name == "NotInitialized").Status);
         Assert.Equal(3, again.Checks.Count(c => c is { Name: "EmptyDirectory", Status: CheckStatus.Failed }));
@@ -55,7 +56,7 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
         // Now it is a cluster like any other.
         await QueryAsync("pg02", "CREATE TABLE kept AS SELECT 1 AS one");
         var request = new FailoverRequest { Target = "pg03" };
-        var failover = await lab.Cluster.RunFailoverAsync(await lab.Cluster.PlanFailoverAsync(request, Token), request, null, Token);
+        var failover = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
         Assert.True(failover.Outcome == OperationOutcome.Succeeded, failover.Error);
         Assert.Equal("1", await QueryAsync("pg03", "INSERT INTO kept VALUES (2); SELECT count(*)::text FROM kept WHERE one = 2"));
         await Poll.UntilAsync("pg01 and pg02 stream from pg03", async () => await StreamingFromAsync("pg03") == "pg01,pg02");
@@ -66,7 +67,7 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
     {
         var alien = Path.Combine(lab.DataOf("pg02"), "lost+found");
         Directory.CreateDirectory(alien);
-        var plan = await lab.Cluster.PlanInitializeAsync(Request, Token);
+        var plan = (await lab.Cluster.PrepareAsync(Request, Token)).Plan;
         Assert.Empty(plan.Steps);
         Assert.Contains("is not empty", plan.Checks.Single(c => c is { Name: "EmptyDirectory", Status: CheckStatus.Failed }).Evidence, StringComparison.Ordinal);
 
@@ -81,24 +82,25 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
         Assert.True(Directory.Exists(alien));
         Directory.Delete(alien);
         File.SetUnixFileMode(lab.PasswordFile, UnixFileMode.UserRead | UnixFileMode.OtherRead);
-        Assert.Contains("until its mode is 0600", (await lab.Cluster.PlanInitializeAsync(Request, Token)).Checks.Single(c => c is { Name: "CanBeMade", Status: CheckStatus.Failed }).Evidence, StringComparison.Ordinal);
+        Assert.Contains("until its mode is 0600", (await lab.Cluster.PrepareAsync(Request, Token)).Plan.Checks.Single(c => c is { Name: "CanBeMade", Status: CheckStatus.Failed }).Evidence, StringComparison.Ordinal);
         File.SetUnixFileMode(lab.PasswordFile, UnixFileMode.UserRead | UnixFileMode.UserWrite);
     }
 
     private async Task LeavesNothingBehindAsync(string call, bool carriedOut)
     {
-        var flow = new InitializeFlow(lab.Config, lab.Store, new FaultyPeers(lab.Peers, call, carriedOut), TimeProvider.System);
-        var report = await flow.RunAsync(await flow.PlanAsync(Request, Token), Request, null, Token);
+        var operation = new InitializeOperation(new(lab.Store, new FaultyPeers(lab.Peers, call, carriedOut), lab.Config, TimeProvider.System), Request);
+        await operation.PlanAsync(Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.Equal((OperationOutcome.RolledBack, Reason.AgentUnreachable), (report.Outcome, report.ErrorReason));
-        Assert.Equal(carriedOut ? "removed" : "nothing was there", report.Steps.Single(s => s is { Name: InitializeSteps.Make, Phase: StepPhase.Undo }).Detail);
+        Assert.Equal(carriedOut ? "removed" : "nothing was there", report.Steps.Single(s => s is { Name: "initdb", Phase: StepPhase.Undo }).Detail);
         await NothingIsThereAsync();
     }
 
     private async Task LeavesNothingOfAnInitdbThatFailsAsync()
     {
         var request = Request with { Locale = "tlh_KLINGON" };
-        var report = await lab.Cluster.RunInitializeAsync(await lab.Cluster.PlanInitializeAsync(request, Token), request, null, Token);
+        var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
 
         Assert.Equal(OperationOutcome.RolledBack, report.Outcome);
         Assert.Contains("tlh_KLINGON", report.Error, StringComparison.Ordinal);

@@ -30,7 +30,7 @@ public sealed class NodeSettingsTests(MembersLab lab)
         {
             await SetAsync(new SetNodeRequest { Name = heavy, Weight = 10, FailureDomain = "here", Why = "more memory", Actor = "me@here" });
             await SetAsync(new SetNodeRequest { Name = light, Weight = -10, FailureDomain = "here", Actor = "me@here" });
-            await Poll.UntilAsync($"{heavy} is the best candidate", async () => (await lab.Cluster.PlanFailoverAsync(new FailoverRequest(), Token)).To == heavy);
+            await Poll.UntilAsync($"{heavy} is the best candidate", async () => (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.To == heavy);
         }
 
         var node = (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == standbys[1]);
@@ -40,8 +40,8 @@ public sealed class NodeSettingsTests(MembersLab lab)
         var history = (await lab.Cluster.GetHistoryAsync(Token)).First(r => r.Kind == "set-node" && r.Node == standbys[1]);
         Assert.Equal(("me@here", $"{standbys[1]}: weight: -10 -> 10; more memory"), (history.Actor, history.Why));
 
-        var failover = await lab.Cluster.PlanFailoverAsync(new FailoverRequest(), Token);
-        var report = await lab.Cluster.RunFailoverAsync(failover, new FailoverRequest(), null, Token);
+        var failoverOperation = await lab.Cluster.PrepareAsync(new FailoverRequest(), Token);
+        var report = await failoverOperation.RunAsync(null, Token);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         Assert.Equal(standbys[1], report.NewPrimary);
@@ -62,18 +62,18 @@ public sealed class NodeSettingsTests(MembersLab lab)
 
         var report = await SetAsync(new SetNodeRequest { Name = standbys[0], NoFailover = true, Why = "reports", Actor = "me@here" });
 
-        Assert.Equal([MembershipSteps.Set, MembershipSteps.Agents, MembershipSteps.Synchronous], report.Steps.Where(s => s.Phase == StepPhase.Run).Select(s => s.Name));
+        Assert.Equal(["set", "agents", "synchronous"], report.Steps.Where(s => s.Phase == StepPhase.Run).Select(s => s.Name));
         Assert.DoesNotContain((await lab.RecordedAsync())!.InForce, p => p.Standbys.Contains(standbys[0]));
         Assert.Equal((postmaster, seat), (lab.Postmaster(primary), await SeatAsync()));
         var gap = await meter.StopAsync(CancellationToken.None);
         Assert.Equal((0L, 0L, 0L), (gap.LostCommits, gap.DoubledCommits, gap.ClientErrors));
 
         Assert.Contains("no_failover", string.Join(", ", (await lab.Cluster.RehearseElectionAsync(Token)).Candidates.Single(c => c.Node == standbys[0]).Reasons), StringComparison.Ordinal);
-        Assert.Equal(Reason.TargetNotEligible, ClusterConnection.RefusalOf(await lab.Cluster.PlanFailoverAsync(new FailoverRequest { Target = standbys[0] }, Token))?.Reason);
-        await Poll.UntilAsync($"{standbys[1]} may take over", async () => (await lab.Cluster.PlanFailoverAsync(new FailoverRequest(), Token)).To == standbys[1]);
+        Assert.Equal(Reason.TargetNotEligible, (await lab.Cluster.PrepareAsync(new FailoverRequest { Target = standbys[0] }, Token)).Plan.Refusal?.Reason);
+        await Poll.UntilAsync($"{standbys[1]} may take over", async () => (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.To == standbys[1]);
 
         // With one more that must not lead no commit could wait for anybody.
-        var refused = ClusterConnection.RefusalOf(await lab.Cluster.PlanSetNodeAsync(new SetNodeRequest { Name = standbys[1], NoFailover = true }, Token));
+        var refused = (await lab.Cluster.PrepareAsync(new SetNodeRequest { Name = standbys[1], NoFailover = true }, Token)).Plan.Refusal;
         Assert.Equal(Reason.InvalidConfiguration, refused?.Reason);
 
         // However well it is, and whoever is lost.
@@ -84,7 +84,7 @@ public sealed class NodeSettingsTests(MembersLab lab)
 
         await SetAsync(new SetNodeRequest { Name = standbys[0], NoFailover = false, Actor = "me@here" });
         await Poll.UntilAsync("it may lead again", async () =>
-            (await lab.Cluster.PlanFailoverAsync(new FailoverRequest(), Token)).Candidates.Single(c => c.Node == standbys[0]).Eligible);
+            (await lab.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Candidates.Single(c => c.Node == standbys[0]).Eligible);
         await lab.WaitUntilSoundAsync();
     }
 
@@ -96,11 +96,12 @@ public sealed class NodeSettingsTests(MembersLab lab)
         var before = (await Members.ReadAsync(lab.Store, Token)).Revision;
         var request = new SetNodeRequest { Name = node.Name, Weight = node.Weight, FailureDomain = node.FailureDomain, NoFailover = node.NoFailover };
 
-        var plan = await lab.Cluster.PlanSetNodeAsync(request, Token);
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
+        var plan = operation.Plan;
 
-        Assert.Null(ClusterConnection.RefusalOf(plan));
+        Assert.Null(plan.Refusal);
         Assert.Empty(plan.Steps);
-        Assert.Equal(Reason.InvalidArgument, (await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.RunSetNodeAsync(plan, request, null, Token))).Reason);
+        Assert.Equal(Reason.InvalidArgument, (await Assert.ThrowsAsync<PgClusterException>(() => operation.RunAsync(null, Token))).Reason);
         Assert.Equal(before, (await Members.ReadAsync(lab.Store, Token)).Revision);
     }
 
@@ -138,7 +139,7 @@ public sealed class NodeSettingsTests(MembersLab lab)
         var node = lab.Config.Nodes.First(n => n.Name != primary).Name;
         var said = new ConcurrentQueue<string>();
         var request = new NodeSuspensionRequest { Node = node, Why = "a new disk", Actor = "it@here" };
-        var (report, _) = await lab.Cluster.RunNodeSuspensionAsync(await lab.Cluster.PlanNodeSuspensionAsync(request, Token), request, null, Token);
+        var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
 
         Assert.Equal([node], (await lab.Cluster.WaitForNodesAsync([node], NodeCondition.InRole, TimeSpan.FromMinutes(1), null, Token)).Select(n => n.Name));
@@ -162,7 +163,7 @@ public sealed class NodeSettingsTests(MembersLab lab)
 
     private async Task<OperationReport> SetAsync(SetNodeRequest request)
     {
-        var report = await lab.Cluster.RunSetNodeAsync(await lab.Cluster.PlanSetNodeAsync(request, Token), request, null, Token);
+        var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         return report;
     }

@@ -121,7 +121,7 @@ public sealed class PacemakerCluster : IAsyncLifetime
 
     /// <summary>A planned failover; what it came to.</summary>
     public async Task<OperationReport> FailOverAsync(FailoverRequest request) =>
-        await Cluster.RunFailoverAsync(await Cluster.PlanFailoverAsync(request, Token), request, null, Token);
+        await (await Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
 
     /// <summary>Which server answers through a pooler, by its address.</summary>
     public async Task<string> ReachAsync(string pooler)

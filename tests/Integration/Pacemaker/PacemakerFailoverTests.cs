@@ -48,7 +48,7 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
             Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
             await cluster.Cluster.WaitForNodesAsync(null, NodeCondition.Ready, TimeSpan.FromMinutes(2), null, Token);
 
-            Assert.Contains((await cluster.Cluster.PlanFailoverAsync(new FailoverRequest(), Token)).Candidates, c => c.Eligible);
+            Assert.Contains((await cluster.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Candidates, c => c.Eligible);
         }
 
         await cluster.WaitUntilSoundAsync();
@@ -82,7 +82,7 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
         var request = new FailoverRequest();
         await using (var hasty = ClusterConnection.Open(cluster.Hosts.ConfigFile, new Dictionary<string, string> { ["failover.pause_timeout"] = "1s" }))
         {
-            var refused = await hasty.RunFailoverAsync(await hasty.PlanFailoverAsync(request, Token), request, null, Token);
+            var refused = await (await hasty.PrepareAsync(request, Token)).RunAsync(null, Token);
             Assert.Equal((OperationOutcome.RolledBack, Reason.PauseTimeout), (refused.Outcome, refused.ErrorReason));
         }
 
@@ -107,11 +107,11 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
         await cluster.WaitUntilSoundAsync();
         var (request, expiry) = (new FailoverRequest(), TimeSpan.FromSeconds(25));
         await using var usual = ClusterConnection.Open(cluster.Hosts.ConfigFile, new Dictionary<string, string> { ["failover.migrate_timeout"] = "15s", ["failover.pause_expiry"] = "25s" });
-        var plan = await usual.PlanFailoverAsync(request, Token);
+        var operation = await usual.PrepareAsync(request, Token);
         var began = TimeProvider.System.GetTimestamp();
 
         // Whatever becomes of it on a machine that is busy: it has paused.
-        var first = await usual.RunFailoverAsync(plan, request, null, Token);
+        var first = await operation.RunAsync(null, Token);
         Assert.Contains(first.Steps, s => s is { Name: "pause", Phase: StepPhase.Run, Succeeded: true });
 
         // The second one's pause, held until the first one's expiry is over.

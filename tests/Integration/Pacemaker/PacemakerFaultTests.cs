@@ -18,10 +18,11 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     {
         await cluster.WaitUntilSoundAsync();
         var from = await cluster.PrimaryAsync();
-        var plan = await cluster.Cluster.PlanFailoverAsync(new FailoverRequest(), Token);
+        var operation = await cluster.Cluster.PrepareAsync(new FailoverRequest(), Token);
+        var plan = operation.Plan;
         try
         {
-            var report = await cluster.Cluster.RunFailoverAsync(plan, new FailoverRequest(), new Before(step, () => cluster.Hosts.StopPacemakerAsync(plan.To!, Token)), Token);
+            var report = await operation.RunAsync(new Before(step, () => cluster.Hosts.StopPacemakerAsync(plan.To!, Token)), Token);
 
             Assert.True(report.Outcome == OperationOutcome.RolledBack, $"{report.Outcome}: {report.Error}");
             Assert.Equal(step, report.Steps.Last(s => s.Phase == StepPhase.Run).Name);
@@ -44,7 +45,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
         await using var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = cluster.ClientUri, Writers = 2 }, Token);
         await using var impatient = ClusterConnection.Open(
             cluster.Hosts.ConfigFile, new Dictionary<string, string> { ["failover.pause_timeout"] = "1s", ["failover.migrate_timeout"] = "2s", ["failover.undo_timeout"] = "120s" });
-        var report = await impatient.RunFailoverAsync(await impatient.PlanFailoverAsync(new FailoverRequest(), Token), new FailoverRequest(), null, Token);
+        var report = await (await impatient.PrepareAsync(new FailoverRequest(), Token)).RunAsync(null, Token);
 
         Assert.True(report is { Outcome: OperationOutcome.RolledBack, ErrorReason: Reason.PlanStale }, $"{report.Outcome}: {report.Error}\n{await cluster.ShowAsync()}");
 
@@ -61,10 +62,11 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     public async Task A_target_whose_host_loses_its_power_during_the_promotion_leaves_nobody_paused()
     {
         await cluster.WaitUntilSoundAsync();
-        var plan = await cluster.Cluster.PlanFailoverAsync(new FailoverRequest(), Token);
+        var operation = await cluster.Cluster.PrepareAsync(new FailoverRequest(), Token);
+        var plan = operation.Plan;
         try
         {
-            var report = await cluster.Cluster.RunFailoverAsync(plan, new FailoverRequest(), new Before("promote", () => cluster.Hosts.Host(plan.To!).PowerOffAsync(Token)), Token);
+            var report = await operation.RunAsync(new Before("promote", () => cluster.Hosts.Host(plan.To!).PowerOffAsync(Token)), Token);
 
             Assert.True(report.Outcome != OperationOutcome.Succeeded, $"{report.Outcome}\n{await cluster.ShowAsync()}");
             Assert.Contains(report.Steps, s => s is { Name: "move", Phase: StepPhase.Undo or StepPhase.Release, Succeeded: true });
@@ -94,13 +96,14 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
         await cluster.Hosts.StopPacemakerAsync(bystander, Token);
         try
         {
-            OperationPlan plan = null!;
+            IOperation failover = null!;
             await PacemakerCluster.WaitUntilAsync(
                 "Pacemaker has noticed, and may promote the other standby",
-                async () => (plan = await cluster.Cluster.PlanFailoverAsync(new FailoverRequest(), Token)).Steps.Count > 0);
+                async () => (failover = await cluster.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Steps.Count > 0);
+            var plan = failover.Plan;
             Assert.DoesNotContain(bystander, plan.Steps[^1].Node, StringComparison.Ordinal);
 
-            var report = await cluster.Cluster.RunFailoverAsync(plan, new FailoverRequest(), null, Token);
+            var report = await failover.RunAsync(null, Token);
             Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{(report.Error is null ? "" : await cluster.ShowAsync())}");
             await AssertServedByAsync(report.NewPrimary!);
             var checks = await cluster.Cluster.CheckAsync(Token);
@@ -182,7 +185,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
         try
         {
             await PacemakerCluster.WaitUntilAsync("its quorum is lost", async () => (await PacemakerHosts.ReadAsync(cluster.Hosts.Host(primary), Token)) is { HasQuorum: false });
-            var plan = await cluster.Cluster.PlanFailoverAsync(new FailoverRequest(), Token);
+            var plan = (await cluster.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan;
 
             Assert.Empty(plan.Steps);
             Assert.Contains(plan.Checks, c => c.Status == CheckStatus.Failed && c.Reason is Reason.PacemakerUnavailable or Reason.NoPrimary);
@@ -207,9 +210,9 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     private async Task RepairAsync(RepairRequest request)
     {
         // Pacemaker's two sides agree on who the primary is a moment after they see each other again.
-        RepairPlan plan = null!;
-        await PacemakerCluster.WaitUntilAsync("its repair may begin", async () => (plan = await cluster.Cluster.PlanRepairAsync(request, Token)).Operation.Steps.Count > 0);
-        var report = await cluster.Cluster.RunRepairAsync(plan, request, null, Token);
+        IOperation repair = null!;
+        await PacemakerCluster.WaitUntilAsync("its repair may begin", async () => (repair = await cluster.Cluster.PrepareAsync(request, Token)).Plan.Steps.Count > 0);
+        var report = await repair.RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{(report.Error is null ? "" : await cluster.ShowAsync())}");
         await cluster.WaitUntilSoundAsync();
     }

@@ -20,7 +20,7 @@ public sealed class PacemakerMaintenanceTests(PacemakerCluster cluster)
         await cluster.Cluster.SuspendAsync(TimeSpan.FromMinutes(10), "patching", Me, force: false, Token);
 
         Assert.True((await ReadAsync()).InMaintenance);
-        Assert.Contains((await cluster.Cluster.PlanFailoverAsync(new FailoverRequest(), Token)).Checks, c => c is { Name: "NotInMaintenance", Status: CheckStatus.Failed });
+        Assert.Contains((await cluster.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Checks, c => c is { Name: "NotInMaintenance", Status: CheckStatus.Failed });
         Assert.NotNull(await cluster.Cluster.ResumeAsync(Me, force: false, Token));
         Assert.False((await ReadAsync()).InMaintenance);
     }
@@ -57,11 +57,12 @@ public sealed class PacemakerMaintenanceTests(PacemakerCluster cluster)
     {
         await cluster.WaitUntilSoundAsync();
         var primary = await cluster.PrimaryAsync();
-        var refused = await cluster.Cluster.PlanNodeSuspensionAsync(new NodeSuspensionRequest { Node = primary, Why = "patching", Actor = Me }, Token);
+        var refused = (await cluster.Cluster.PrepareAsync(new NodeSuspensionRequest { Node = primary, Why = "patching", Actor = Me }, Token)).Plan;
         Assert.Contains(refused.Checks, c => c is { Name: "Primary", Status: CheckStatus.Failed, Reason: Reason.NodeNeeded });
 
         var request = new NodeSuspensionRequest { Node = primary, Drain = true, DrainTimeout = TimeSpan.FromSeconds(5), Force = true, Why = "patching", Actor = Me };
-        var (report, suspension) = await cluster.Cluster.RunNodeSuspensionAsync(await cluster.Cluster.PlanNodeSuspensionAsync(request, Token), request, null, Token);
+        var operation = await cluster.Cluster.PrepareAsync(request, Token);
+        var (report, suspension) = (await operation.RunAsync(null, Token), operation.Details);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{(report.Error is null ? "" : await cluster.ShowAsync())}");
         Assert.NotNull(suspension);
@@ -70,7 +71,7 @@ public sealed class PacemakerMaintenanceTests(PacemakerCluster cluster)
         await Poll.UntilAsync("its server is stopped", () => cluster.Hosts.Postmaster(primary) is null);
 
         // Pacemaker would not start it at the end.
-        var repair = await cluster.Cluster.PlanRepairAsync(new RepairRequest { Node = primary, Method = RepairMethod.Clone }, Token);
+        var repair = (await cluster.Cluster.PrepareAsync(new RepairRequest { Node = primary, Method = RepairMethod.Clone }, Token)).Details;
         Assert.Contains(repair.Operation.Checks, c => c is { Name: "InService", Status: CheckStatus.Failed });
         Assert.Empty(repair.Operation.Steps);
 

@@ -41,7 +41,7 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
 
             // The primary's agent is theirs now: only Pacemaker says who is what, and nobody removes the lock file that it leaves.
             await PacemakerCluster.WaitUntilAsync("somebody is synchronous", async () => (await half.Cluster.GetNodesAsync(Token)).Any(n => n.SyncState == SyncState.Sync));
-            var plan = await half.Cluster.PlanFailoverAsync(new FailoverRequest(), Token);
+            var plan = (await half.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan;
             Assert.Contains(plan.Checks, c => c is { Name: "PacemakerWouldDo", Status: CheckStatus.Passed });
             Assert.Contains(plan.Checks, c => c is { Name: "PauseBlockers", Status: CheckStatus.Warning });
             var away = await FailOverAsync(half);
@@ -67,7 +67,7 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
     private static async Task<OperationReport> FailOverAsync(HalfWay half)
     {
         var request = new FailoverRequest();
-        var report = await half.Cluster.RunFailoverAsync(await half.Cluster.PlanFailoverAsync(request, Token), request, null, Token);
+        var report = await (await half.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{string.Join('\n', report.Steps)}");
         return report;
     }

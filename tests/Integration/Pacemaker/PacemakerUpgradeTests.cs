@@ -27,9 +27,10 @@ public sealed class PacemakerUpgradeTests
             var primary = (await cluster.GetClusterAsync(Token)).Primary;
             await using var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = hosts.ClientUri, Writers = 4 }, Token);
             var request = new DaemonUpgradeRequest { Actor = "ann@test", DrainTimeout = TimeSpan.FromSeconds(2) };
-            var plan = await cluster.PlanDaemonUpgradeAsync(request, Token);
+            var operation = await cluster.PrepareAsync(request, Token);
+            var plan = operation.Plan;
             Assert.Equal(plan.Steps.Count(s => s.Name == "follow"), cluster.NodeNames.Count + cluster.PoolerNames.Count);
-            var report = await cluster.RunDaemonUpgradeAsync(plan, request, null, Token);
+            var report = await operation.RunAsync(null, Token);
 
             Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{string.Join('\n', report.Steps)}");
             var gap = await meter.StopAsync(CancellationToken.None);

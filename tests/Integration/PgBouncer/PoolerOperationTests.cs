@@ -63,7 +63,7 @@ public sealed class PoolerOperationTests(ClusterLab lab)
         await begun.Task.WaitAsync(TimeSpan.FromSeconds(30), Token);
         var request = new FailoverRequest { Actor = "me@here", Why = "a test" };
 
-        var report = await lab.Cluster.RunFailoverAsync(await lab.Cluster.PlanFailoverAsync(request, Token), request, null, Token);
+        var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         string[] poolers = [.. lab.Config.Poolers.Select(p => p.Name).Order(StringComparer.Ordinal)];

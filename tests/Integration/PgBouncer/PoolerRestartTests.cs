@@ -44,7 +44,7 @@ public sealed class PoolerRestartTests(ClusterLab lab)
 
         await lab.WaitUntilSoundAsync();
         var request = new FailoverRequest { Actor = "me@here", Why = "a test" };
-        var report = await lab.Cluster.RunFailoverAsync(await lab.Cluster.PlanFailoverAsync(request, Token), request, null, Token);
+        var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         var primary = await lab.PrimaryAsync();
         foreach (var client in clients)

@@ -39,13 +39,13 @@ public sealed class HandoverTests(FiveNodesLab lab) : IClassFixture<FiveNodesLab
         var (primary, record) = await AtRestAsync();
         var node = record.Roles.First(r => r.Value == MemberRole.Voter && r.Key != primary).Key;
         var request = new NodeSuspensionRequest { Node = node, HandsOver = true, Limit = TimeSpan.FromSeconds(1), Why = "it", Actor = "it@here" };
-        await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.PlanNodeSuspensionAsync(request with { Limit = TimeSpan.Zero }, Token));
-        var plan = await lab.Cluster.PlanNodeSuspensionAsync(request, Token);
+        await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.PrepareAsync(request with { Limit = TimeSpan.Zero }, Token));
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
 
         // Nobody has the lock to give while somebody else holds it.
         await using var held = await lab.Store.AcquireLockAsync(
             new StoreKeys(lab.Config.Etcd.PrimaryKey).Lock, new LockHolder("it@here", "another operation"), TimeSpan.FromSeconds(60), TimeSpan.FromSeconds(5), Token);
-        var (report, suspension) = await lab.Cluster.RunNodeSuspensionAsync(plan, request, null, Token);
+        var (report, suspension) = (await operation.RunAsync(null, Token), operation.Details);
 
         Assert.Equal((OperationOutcome.RolledBack, Reason.StepTimeout), (report.Outcome, report.ErrorReason));
         Assert.Contains("within 1 s", report.Error, StringComparison.Ordinal);
@@ -70,7 +70,7 @@ public sealed class HandoverTests(FiveNodesLab lab) : IClassFixture<FiveNodesLab
 
             var before = lab.Postmaster(node);
             var restart = new RestartRequest { Nodes = [node], Actor = "it@here" };
-            var restarted = await lab.Cluster.RunRestartAsync(await lab.Cluster.PlanRestartAsync(restart, Token), restart, null, Token);
+            var restarted = await (await lab.Cluster.PrepareAsync(restart, Token)).RunAsync(null, Token);
             Assert.True(restarted.Outcome == OperationOutcome.Succeeded, restarted.Error);
             Assert.False(before.IsRunning);
 

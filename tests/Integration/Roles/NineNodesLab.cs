@@ -62,7 +62,7 @@ public sealed class NineNodesLab : ClusterLab
         }
 
         var request = new FailoverRequest { Target = node };
-        var report = await Cluster.RunFailoverAsync(await Cluster.PlanFailoverAsync(request, Token), request, null, Token);
+        var report = await (await Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         await WaitUntilSoundAsync(Budget);
     }

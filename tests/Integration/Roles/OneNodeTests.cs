@@ -22,7 +22,7 @@ public sealed class OneNodeTests(OneNodeLab lab) : IClassFixture<OneNodeLab>
     public async Task DQ_12_it_has_nobody_to_hand_over_to_and_stops_and_comes_back()
     {
         await lab.Cluster.WaitForNodesAsync(null, NodeCondition.Ready, TimeSpan.FromMinutes(3), null, Token);
-        var plan = await lab.Cluster.PlanNodeSuspensionAsync(new NodeSuspensionRequest { Node = "pg01", HandsOver = true }, Token);
+        var plan = (await lab.Cluster.PrepareAsync(new NodeSuspensionRequest { Node = "pg01", HandsOver = true }, Token)).Plan;
         Assert.Empty(plan.Steps);
         Assert.All(plan.Checks, c => Assert.Equal(CheckStatus.Passed, c.Status));
 

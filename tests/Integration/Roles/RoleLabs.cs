@@ -75,7 +75,8 @@ internal static class RoleLabs
     public static async Task<OperationReport> HandOverAsync(this ClusterLab lab, string node)
     {
         var request = new NodeSuspensionRequest { Node = node, HandsOver = true, Limit = TimeSpan.FromMinutes(2), Why = "it", Actor = "it@here" };
-        var (report, suspension) = await lab.Cluster.RunNodeSuspensionAsync(await lab.Cluster.PlanNodeSuspensionAsync(request, ClusterLab.Token), request, null, ClusterLab.Token);
+        var operation = await lab.Cluster.PrepareAsync(request, ClusterLab.Token);
+        var (report, suspension) = (await operation.RunAsync(null, ClusterLab.Token), operation.Details);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         Assert.Equal(("handover", true, "handed over by it@here: it"), (report.Kind, suspension!.HandsOver, suspension.ToString()));
         return report;
@@ -106,7 +107,7 @@ internal static class RoleLabs
             Timeout = TimeSpan.FromMinutes(3),
             Actor = "it@here",
         };
-        var report = await lab.Cluster.RunAddNodeAsync(await RunnableAsync(() => lab.Cluster.PlanAddNodeAsync(request, ClusterLab.Token)), request, null, ClusterLab.Token);
+        var report = await (await RunnableAsync(() => lab.Cluster.PrepareAsync(request, ClusterLab.Token))).RunAsync(null, ClusterLab.Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 
@@ -114,14 +115,14 @@ internal static class RoleLabs
     public static async Task RemoveAsync(this ClusterLab lab, string node)
     {
         var request = new RemoveNodeRequest { Name = node, Actor = "it@here" };
-        var report = await lab.Cluster.RunRemoveNodeAsync(await RunnableAsync(() => lab.Cluster.PlanRemoveNodeAsync(request, ClusterLab.Token)), request, null, ClusterLab.Token);
+        var report = await (await RunnableAsync(() => lab.Cluster.PrepareAsync(request, ClusterLab.Token))).RunAsync(null, ClusterLab.Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 
     /// <summary>Changes what the cluster knows of a node while it serves.</summary>
     public static async Task SetAsync(this ClusterLab lab, SetNodeRequest request)
     {
-        var report = await lab.Cluster.RunSetNodeAsync(await RunnableAsync(() => lab.Cluster.PlanSetNodeAsync(request, ClusterLab.Token)), request, null, ClusterLab.Token);
+        var report = await (await RunnableAsync(() => lab.Cluster.PrepareAsync(request, ClusterLab.Token))).RunAsync(null, ClusterLab.Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 
@@ -130,19 +131,19 @@ internal static class RoleLabs
         [.. (await lab.Cluster.GetHistoryAsync(ClusterLab.Token)).Where(r => r.Kind == "role")];
 
     /// <summary>A plan that may run: after a change of the nodes the agents begin anew, and do not answer for a moment.</summary>
-    private static async Task<OperationPlan> RunnableAsync(Func<Task<OperationPlan>> make)
+    private static async Task<IOperation> RunnableAsync(Func<Task<IOperation>> make)
     {
-        OperationPlan? plan = null;
+        IOperation? change = null;
         try
         {
-            await Poll.UntilAsync("the change of the nodes may run", async () => ClusterConnection.RefusalOf(plan = await make()) is null);
+            await Poll.UntilAsync("the change of the nodes may run", async () => (change = await make()).Plan.Refusal is null);
         }
         catch (TimeoutException e)
         {
-            throw new TimeoutException($"{e.Message} {ClusterConnection.RefusalOf(plan!)?.Message}", e);
+            throw new TimeoutException($"{e.Message} {change!.Plan.Refusal?.Message}", e);
         }
 
-        return plan!;
+        return change!;
     }
 
     private static MemberRole RoleOf(string letter) => Enum.GetValues<MemberRole>().Single(r => Letter(r) == letter);

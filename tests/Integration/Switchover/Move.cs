@@ -70,7 +70,7 @@ internal sealed class Move : IAsyncDisposable
     public async Task<Dictionary<string, PreflightCheck>> CheckAsync(bool rollback = false)
     {
         await using var switchover = Open();
-        return (await switchover.PlanAsync(Options, rollback, TestContext.Current.CancellationToken)).Checks.ToDictionary(c => c.Name);
+        return ((await switchover.PrepareAsync(new MoveRequest(rollback) { Options = Options }, TestContext.Current.CancellationToken)).Plan).Checks.ToDictionary(c => c.Name);
     }
 
     /// <summary>Runs it; when the step <paramref name="before"/> is about to begin, <paramref name="meanwhile"/> is done first.</summary>
@@ -79,7 +79,7 @@ internal sealed class Move : IAsyncDisposable
         var token = TestContext.Current.CancellationToken;
         await using var switchover = Open();
         await (rollback ? Task.CompletedTask : switchover.DefineAsync(Options, token));
-        return await switchover.RunAsync(await switchover.PlanAsync(null, rollback, token), null, "test", "test@here", new Before(before, meanwhile), null, token);
+        return await (await switchover.PrepareAsync(new(rollback, "test", "test@here"), token)).RunAsync(new Before(before, meanwhile), token);
     }
 
     public async Task<OperationReport> SucceedAsync(bool rollback = false, string before = "", Func<Task>? meanwhile = null)

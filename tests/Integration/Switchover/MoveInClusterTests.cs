@@ -52,7 +52,7 @@ public sealed class MoveInClusterTests(ClusterLab lab) : IClassFixture<ClusterLa
     private async Task FailOverAsync()
     {
         var request = new FailoverRequest { Actor = "it" };
-        var report = await lab.Cluster.RunFailoverAsync(await lab.Cluster.PlanFailoverAsync(request, Token), request, null, Token);
+        var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         Assert.Contains(report.Steps, s => s.Name == "pause");
         await lab.WaitUntilSoundAsync();
@@ -63,7 +63,7 @@ public sealed class MoveInClusterTests(ClusterLab lab) : IClassFixture<ClusterLa
         await using var switchover = await OpenAsync(from, to);
         var options = new SwitchoverOptions { SourceUri = await UriAsync(from), TargetUri = await UriAsync(to), CopySchema = true, Schemas = ["shop"] };
         await (rollback ? Task.CompletedTask : switchover.DefineAsync(options, Token));
-        var report = await switchover.RunAsync(await switchover.PlanAsync(null, rollback, Token), lab.Cluster, "test", "it", null, null, Token);
+        var report = await (await switchover.PrepareAsync(new(rollback, "test", "it") { Cluster = () => lab.Cluster }, Token)).RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 

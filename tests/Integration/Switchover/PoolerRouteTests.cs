@@ -174,11 +174,12 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
         await using var writers = RouteWriters.Start(lab.ConnectionString("app"));
         await Poll.UntilAsync("all write to the other server", () => writers.AllWriteTo(other.Port));
         var request = new FailoverRequest { Actor = "it" };
-        var plan = await lab.Cluster.PlanFailoverAsync(request, Token);
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
+        var plan = operation.Plan;
         Assert.Contains(plan.Checks, c => c is { Name: "ClientsElsewhere", Status: CheckStatus.Warning });
         Assert.Contains(await lab.Cluster.CheckAsync(Token), c => c is { Name: "ClientsElsewhere", Status: CheckStatus.Warning });
 
-        var report = await lab.Cluster.RunFailoverAsync(plan, request, null, Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         Assert.DoesNotContain(report.Steps, s => s.Name is "pause" or "repoint" or "resume");
@@ -200,13 +201,13 @@ public sealed class PoolerRouteTests(ClusterLab lab, PostgresInstance other) : I
     public async Task A_plan_made_before_the_clients_left_is_stale()
     {
         var request = new FailoverRequest { Actor = "it" };
-        var plan = await lab.Cluster.PlanFailoverAsync(request, Token);
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
         await using (var route = Open())
         {
             await MoveAsync(route);
         }
 
-        var report = await lab.Cluster.RunFailoverAsync(plan, request, null, Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.Equal((OperationOutcome.RolledBack, Reason.PlanStale), (report.Outcome, report.ErrorReason));
         Assert.Equal(other.Port, await lab.WriteThroughAsync("app"));

@@ -51,7 +51,7 @@ public sealed class SwitchoverCrashTests(PublishingServers servers) : IClassFixt
         {
             await switchover.DefineAsync(move.Options, Token);
             var crash = new CrashAt(step, source ? servers.Source : servers.Target);
-            report = await switchover.RunAsync(await switchover.PlanAsync(null, rollback: false, Token), null, "test", "test@here", crash, null, Token);
+            report = await (await switchover.PrepareAsync(new(Rollback: false, "test", "test@here"), Token)).RunAsync(crash, Token);
             await crash.Crashed;
         }
 
@@ -67,7 +67,7 @@ public sealed class SwitchoverCrashTests(PublishingServers servers) : IClassFixt
             Assert.Equal(PostgresErrorCodes.ReadOnlySqlTransaction, refused.SqlState);
         }
 
-        OperationReport next = await again.RunAsync(await again.PlanAsync(null, rollback: flipped, Token), null, "test", "test@here", null, null, Token);
+        OperationReport next = await (await again.PrepareAsync(new(Rollback: flipped, "test", "test@here"), Token)).RunAsync(null, Token);
         Assert.True(next.Outcome == OperationOutcome.Succeeded, next.Error);
         await move.AssertEqualAsync();
     }

@@ -130,7 +130,7 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
 
     private static async Task RunAsync(SwitchoverClient switchover, bool rollback)
     {
-        OperationReport report = await switchover.RunAsync(await switchover.PlanAsync(null, rollback, Token), null, "test", "test@here", null, null, Token);
+        OperationReport report = await (await switchover.PrepareAsync(new(rollback, "test", "test@here"), Token)).RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 }

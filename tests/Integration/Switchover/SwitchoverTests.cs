@@ -70,8 +70,7 @@ public sealed class SwitchoverTests(PublishingServers servers, ITestOutputHelper
 
     private async Task<OperationReport> RunAsync(SwitchoverClient switchover, bool rollback)
     {
-        OperationPlan plan = await switchover.PlanAsync(null, rollback, Token);
-        OperationReport report = await switchover.RunAsync(plan, null, "test", "test@here", null, null, Token);
+        OperationReport report = await (await switchover.PrepareAsync(new(rollback, "test", "test@here"), Token)).RunAsync(null, Token);
         foreach (StepReport step in report.Steps)
         {
             output.WriteLine($"{step.Phase,-8} {step.Name,-10} {(step.Succeeded ? "" : "FAILED"),-6} {step.StartedSeconds,7:0.000} {step.ElapsedSeconds,7:0.000}  {step.Detail}");

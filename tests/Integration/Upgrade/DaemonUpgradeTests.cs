@@ -45,14 +45,15 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
         var before = await RunningAsync();
         var leader = await LeaderAsync();
         var request = new DaemonUpgradeRequest { Why = "a new version", Actor = "ann@test", DrainTimeout = TimeSpan.FromSeconds(2) };
-        var plan = await lab.Cluster.PlanDaemonUpgradeAsync(request, Token);
+        var operation = await lab.Cluster.PrepareAsync(request, Token);
+        var plan = operation.Plan;
         Assert.DoesNotContain(plan.Checks, c => c.Status == CheckStatus.Failed);
         var follow = plan.Steps.Where(s => s.Name == "follow").Select(s => s.Node).ToArray();
         Assert.Equal(before.Keys.Order(StringComparer.Ordinal), follow.Order(StringComparer.Ordinal));
         Assert.Equal($"supervise-{primary}", follow[^1]);
         Assert.All(follow[..^lab.Config.Nodes.Count], name => Assert.StartsWith("proxy-", name, StringComparison.Ordinal));
 
-        var report = await lab.Cluster.RunDaemonUpgradeAsync(plan, request, null, Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{string.Join('\n', report.Steps)}");
         var after = await RunningAsync();
@@ -102,7 +103,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
 
             // And of an upgrade nothing is begun.
             var request = new DaemonUpgradeRequest { Names = [agent.Name], Actor = "ann@test" };
-            var report = await lab.Cluster.RunDaemonUpgradeAsync(await lab.Cluster.PlanDaemonUpgradeAsync(request, Token), request, null, Token);
+            var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
             Assert.Equal(OperationOutcome.RolledBack, report.Outcome);
             Assert.DoesNotContain(report.Steps, s => s.Name == "follow");
             Assert.Contains("ended with", report.Error, StringComparison.Ordinal);
@@ -129,7 +130,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
         await UpgradeAsync(name);
 
         Assert.Equal(Reason.PlanStale, (await Assert.ThrowsAsync<PgClusterException>(() => lab.Cluster.StopDaemonAsync(old, null, Poll.Budget, Token))).Reason);
-        var unknown = await lab.Cluster.PlanDaemonUpgradeAsync(new DaemonUpgradeRequest { Names = ["supervise-pg77"] }, Token);
+        var unknown = (await lab.Cluster.PrepareAsync(new DaemonUpgradeRequest { Names = ["supervise-pg77"] }, Token)).Plan;
         Assert.Contains(unknown.Checks, c => c is { Name: "DaemonKnown", Status: CheckStatus.Failed } && c.Evidence.Contains("supervise-pg77", StringComparison.Ordinal));
         Assert.Empty(unknown.Steps);
     }
@@ -254,7 +255,7 @@ public sealed class DaemonUpgradeTests(UpgradeLab lab)
     private async Task UpgradeAsync(string name)
     {
         var request = new DaemonUpgradeRequest { Names = [name], Actor = "ann@test", DrainTimeout = TimeSpan.FromSeconds(1) };
-        var report = await lab.Cluster.RunDaemonUpgradeAsync(await lab.Cluster.PlanDaemonUpgradeAsync(request, Token), request, null, Token);
+        var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{string.Join('\n', report.Steps)}");
     }
 

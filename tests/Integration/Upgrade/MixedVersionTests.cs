@@ -81,7 +81,7 @@ public sealed class MixedVersionTests(UpgradeLab lab, ReleasedAgent released) : 
     private async Task FailOverAsync(string target)
     {
         var request = new FailoverRequest { Target = target };
-        var report = await lab.Cluster.RunFailoverAsync(await lab.Cluster.PlanFailoverAsync(request, Token), request, null, Token);
+        var report = await (await lab.Cluster.PrepareAsync(request, Token)).RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, $"to {target}: {report.Error}");
         await lab.WaitUntilSoundAsync();
     }

@@ -4,7 +4,7 @@ namespace PgCluster.Tests.Unit.Daemons;
 
 public sealed class DaemonOrderTests
 {
-    private static readonly ClusterDaemon Daemon = DaemonUpgradePlannerTests.Daemon("supervise-pg01");
+    private static readonly ClusterDaemon Daemon = DaemonUpgradePlanTests.Daemon("supervise-pg01");
 
     [Theory]
     [InlineData(DaemonState.Running, true)]

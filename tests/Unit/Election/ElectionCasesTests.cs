@@ -128,7 +128,7 @@ public sealed class ElectionCasesTests
     [Fact]
     public void PR_25_an_unknown_node_is_not_found()
     {
-        var refusal = FailoverPlanner.Assess(SampleView.Sound(), new FailoverRequest { Target = "g9" }, new FailoverConfig(), "id").Refusal;
+        var refusal = Plans.Of(SampleView.Sound(), new FailoverRequest { Target = "g9" }, new FailoverConfig()).Refusal;
         Assert.Equal((Reason.NodeNotFound, "g9"), (refusal!.Reason, refusal.Target));
     }
 

@@ -226,12 +226,12 @@ public sealed class FailoverRunTests : IDisposable
     public async Task A_pooler_that_began_to_serve_after_the_plan_keeps_the_primary_from_a_restart(string node, OperationOutcome outcome)
     {
         Put(StoreKeys.Leader, new LeaderRecord("pg01", 1, "term").ToJson());
-        var flow = new RestartFlow(_store, _peers, _config, TimeProvider.System);
         var request = new RestartRequest { Nodes = [node] };
-        var plan = await flow.PlanAsync(request, Token);
+        var operation = new RestartOperation(new(_store, _peers, _config, TimeProvider.System), request);
+        var plan = await operation.PlanAsync(Token);
         Register("new");
 
-        var report = await flow.RunAsync(plan, request, null, Token);
+        var report = await operation.RunAsync(null, Token);
 
         Assert.True(report.Outcome == outcome, report.Error);
         Assert.Equal(outcome == OperationOutcome.RolledBack, report.Error?.Contains("pooler new serves clients now", StringComparison.Ordinal) == true);
@@ -239,11 +239,11 @@ public sealed class FailoverRunTests : IDisposable
 
     private async Task<OperationReport> RunAsync(FailoverRequest request, Action? meanwhile = null)
     {
-        var flow = new FailoverFlow(_store, _peers, _config, TimeProvider.System);
-        var assessment = await flow.AssessAsync(request, Token);
-        Assert.Null(assessment.Refusal);
+        var operation = FailoverOperation.For(new(_store, _peers, _config, TimeProvider.System), request);
+        var plan = await operation.PlanAsync(Token);
+        Assert.Null(plan.Refusal);
         meanwhile?.Invoke();
-        return await flow.RunAsync(assessment.Plan, request, null, Token);
+        return await operation.RunAsync(null, Token);
     }
 
     private string Address(string node) => new PrimaryAddress(_config.Nodes.Single(n => n.Name == node).Host, 5432).ToString();

@@ -18,10 +18,10 @@ public sealed class NodeSettingsTests
     [Fact]
     public void A_change_is_written_and_every_agent_works_with_it()
     {
-        var plan = MembershipPlanner.Set(Facts(), Heavier with { FailureDomain = "b", NoFailover = true }, "id");
+        var plan = Plans.Of(Facts(), Heavier with { FailureDomain = "b", NoFailover = true });
 
         Assert.Equal(("set-node", "pg02"), (plan.Kind, plan.Node));
-        Assert.Equal([MembershipSteps.Set, MembershipSteps.Agents], plan.Steps.Select(s => s.Name));
+        Assert.Equal(["set", "agents"], plan.Steps.Select(s => s.Name));
         Assert.Equal("failure_domain: none -> b, weight: 0 -> 10, no_failover: false -> true", plan.Steps[0].Description);
         Assert.Equal("pg01,pg02", plan.Steps[1].Node);
         Assert.NotEmpty(plan.Steps[0].Undo);
@@ -31,12 +31,12 @@ public sealed class NodeSettingsTests
     [InlineData(-5)]
     [InlineData(int.MinValue)]
     [InlineData(int.MaxValue)]
-    public void Any_weight_will_do(int weight) => Assert.NotEmpty(MembershipPlanner.Set(Facts(), Heavier with { Weight = weight }, "id").Steps);
+    public void Any_weight_will_do(int weight) => Assert.NotEmpty(Plans.Of(Facts(), Heavier with { Weight = weight }).Steps);
 
     [Fact]
     public void What_is_so_already_is_no_change()
     {
-        var plan = MembershipPlanner.Set(Facts(new MemberRecord { Weight = 10 }), Heavier with { FailureDomain = "", NoFailover = false }, "id");
+        var plan = Plans.Of(Facts(new MemberRecord { Weight = 10 }), Heavier with { FailureDomain = "", NoFailover = false });
 
         Assert.Empty(plan.Steps);
         Assert.DoesNotContain(plan.Checks, c => c.Status == CheckStatus.Failed);
@@ -47,7 +47,7 @@ public sealed class NodeSettingsTests
     {
         var facts = Facts(new MemberRecord { Weight = 10, FailureDomain = "b" });
 
-        Assert.Equal("weight: 10 -> 0", MembershipPlanner.Set(facts, Heavier with { Weight = 0 }, "id").Steps[0].Description);
+        Assert.Equal("weight: 10 -> 0", Plans.Of(facts, Heavier with { Weight = 0 }).Steps[0].Description);
         Assert.Equal(["failure_domain: none -> b", "weight: 0 -> 10"], NodeSettings.Overrides(File, facts.Config, "pg02"));
         Assert.Empty(NodeSettings.Overrides(File, facts.Config, "pg01"));
         Assert.Empty(NodeSettings.Overrides(File, facts.Config, "pg09"));
@@ -58,9 +58,9 @@ public sealed class NodeSettingsTests
     {
         var before = new MemberRecord { Host = "10.0.0.2", Weight = 3, FailureDomain = "b", NoFailover = true, By = "somebody" };
 
-        Assert.Equal(before with { Weight = 10, By = "me@here" }, NodeSettings.Change(before, MembershipPlanner.RecordOf(Heavier)));
+        Assert.Equal(before with { Weight = 10, By = "me@here" }, NodeSettings.Change(before, MembershipChecks.RecordOf(Heavier)));
         Assert.Equal(before with { FailureDomain = "", NoFailover = false, By = "me@here" },
-            NodeSettings.Change(before, MembershipPlanner.RecordOf(new SetNodeRequest { Name = "pg02", FailureDomain = "", NoFailover = false, Actor = "me@here" })));
+            NodeSettings.Change(before, MembershipChecks.RecordOf(new SetNodeRequest { Name = "pg02", FailureDomain = "", NoFailover = false, Actor = "me@here" })));
     }
 
     public static TheoryData<string, Reason, SetNodeRequest> Slips => new()
@@ -72,17 +72,17 @@ public sealed class NodeSettingsTests
 
     [Theory]
     [MemberData(nameof(Slips))]
-    public void A_slip_is_named_and_nothing_is_done(string check, Reason reason, SetNodeRequest request) => Refused(MembershipPlanner.Set(Facts(), request, "id"), check, reason);
+    public void A_slip_is_named_and_nothing_is_done(string check, Reason reason, SetNodeRequest request) => Refused(Plans.Of(Facts(), request), check, reason);
 
     [Fact]
     public void Nothing_changes_without_quorum_or_management_and_a_primary_is_not_needed()
     {
-        Refused(MembershipPlanner.Set(Facts() with { View = View() with { Store = new StoreHealth(false, 0, []) } }, Heavier, "id"), "StoreQuorum", Reason.NoQuorum);
-        Refused(MembershipPlanner.Set(Facts() with { Initialized = false }, Heavier, "id"), "Initialized", Reason.NotInitialized);
-        Refused(MembershipPlanner.Set(Facts(new MemberRecord { Removed = true }), Heavier, "id"), "NodeKnown", Reason.NodeNotFound);
+        Refused(Plans.Of(Facts() with { View = View() with { Store = new StoreHealth(false, 0, []) } }, Heavier), "StoreQuorum", Reason.NoQuorum);
+        Refused(Plans.Of(Facts() with { Initialized = false }, Heavier), "Initialized", Reason.NotInitialized);
+        Refused(Plans.Of(Facts(new MemberRecord { Removed = true }), Heavier), "NodeKnown", Reason.NodeNotFound);
 
         var stranded = Facts(new MemberRecord { NoFailover = true }) with { View = View() with { Nodes = [], Leader = null } };
-        Assert.NotEmpty(MembershipPlanner.Set(stranded, new SetNodeRequest { Name = "pg02", NoFailover = false }, "id").Steps);
+        Assert.NotEmpty(Plans.Of(stranded, new SetNodeRequest { Name = "pg02", NoFailover = false }).Steps);
     }
 
     [Theory]
@@ -91,7 +91,7 @@ public sealed class NodeSettingsTests
     [InlineData("pg02", 3, CheckStatus.Passed, "pg01, pg03 may lead")]
     public void Who_is_left_to_lead_is_said(string name, int nodes, CheckStatus expected, string evidence)
     {
-        var plan = MembershipPlanner.Set(Facts(file: nodes == 3 ? Three() : File), new SetNodeRequest { Name = name, NoFailover = true }, "id");
+        var plan = Plans.Of(Facts(file: nodes == 3 ? Three() : File), new SetNodeRequest { Name = name, NoFailover = true });
 
         var check = plan.Checks.Single(c => c.Name == "SomebodyMayLead");
         Assert.Equal(expected, check.Status);
@@ -102,7 +102,7 @@ public sealed class NodeSettingsTests
 
     [Fact]
     public void The_last_one_that_may_lead_goes_on_being_it() =>
-        Refused(MembershipPlanner.Set(Facts(new MemberRecord { NoFailover = true }), new SetNodeRequest { Name = "pg01", NoFailover = true }, "id"), "SomebodyMayLead", Reason.NoEligibleCandidate);
+        Refused(Plans.Of(Facts(new MemberRecord { NoFailover = true }), new SetNodeRequest { Name = "pg01", NoFailover = true }), "SomebodyMayLead", Reason.NoEligibleCandidate);
 
     [Fact]
     public void A_node_that_must_not_lead_any_more_is_not_waited_for()
@@ -110,12 +110,12 @@ public sealed class NodeSettingsTests
         var file = Three() with { Synchronous = new SynchronousConfig { Mode = SynchronousMode.Availability } };
         var retire = new SetNodeRequest { Name = "pg02", NoFailover = true };
 
-        Assert.Equal([MembershipSteps.Set, MembershipSteps.Agents, MembershipSteps.Synchronous], MembershipPlanner.Set(Facts(file: file), retire, "id").Steps.Select(s => s.Name));
-        Assert.Equal([MembershipSteps.Set, MembershipSteps.Agents], MembershipPlanner.Set(Facts(file: file), retire with { Name = "pg01" }, "id").Steps.Select(s => s.Name));
-        Assert.Equal([MembershipSteps.Set, MembershipSteps.Agents], MembershipPlanner.Set(Facts(file: file), Heavier, "id").Steps.Select(s => s.Name));
+        Assert.Equal(["set", "agents", "synchronous"], Plans.Of(Facts(file: file), retire).Steps.Select(s => s.Name));
+        Assert.Equal(["set", "agents"], Plans.Of(Facts(file: file), retire with { Name = "pg01" }).Steps.Select(s => s.Name));
+        Assert.Equal(["set", "agents"], Plans.Of(Facts(file: file), Heavier).Steps.Select(s => s.Name));
 
         // Two that may lead cannot keep a standby synchronous when one of them must not.
-        Refused(MembershipPlanner.Set(Facts(file: file with { Nodes = [.. File.Nodes] }), retire, "id"), "Configuration", Reason.InvalidConfiguration);
+        Refused(Plans.Of(Facts(file: file with { Nodes = [.. File.Nodes] }), retire), "Configuration", Reason.InvalidConfiguration);
     }
 
     [Theory]
@@ -124,7 +124,7 @@ public sealed class NodeSettingsTests
     public void In_mode_manual_a_list_that_names_it_is_warned_about(string list, bool warned)
     {
         var view = View(list);
-        var plan = MembershipPlanner.Set(Facts(file: Three()) with { View = view }, new SetNodeRequest { Name = "pg02", NoFailover = true }, "id");
+        var plan = Plans.Of(Facts(file: Three()) with { View = view }, new SetNodeRequest { Name = "pg02", NoFailover = true });
 
         Assert.Equal(warned, plan.Checks.Any(c => c is { Name: "NotWaitedFor", Status: CheckStatus.Warning }));
     }

@@ -85,11 +85,11 @@ public sealed class PacemakerFailoverRunTests
 
     private async Task<OperationReport> RunAsync()
     {
-        var flow = new FailoverFlow(_store, _peers, _config, TimeProvider.System);
         var request = new FailoverRequest();
-        var assessment = await flow.AssessAsync(request, Token);
-        Assert.Null(assessment.Refusal);
-        return await flow.RunAsync(assessment.Plan, request, null, Token);
+        var operation = FailoverOperation.For(new(_store, _peers, _config, TimeProvider.System), request);
+        var plan = await operation.PlanAsync(Token);
+        Assert.Null(plan.Refusal);
+        return await operation.RunAsync(null, Token);
     }
 
     private NodeReport Report(string name)

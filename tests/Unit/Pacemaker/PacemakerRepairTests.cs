@@ -21,11 +21,11 @@ public sealed class PacemakerRepairTests
     {
         foreach (var method in new[] { RepairMethod.Auto, RepairMethod.Follow, RepairMethod.Clone })
         {
-            var plan = RepairPlanner.BeforeInspection(change(SamplePacemaker.Sound().Down("pg03")), new RepairRequest { Node = "pg03", Method = method }, "id");
+            var plan = RepairChecks.BeforeInspection(change(SamplePacemaker.Sound().Down("pg03")), new RepairRequest { Node = "pg03", Method = method });
 
             Assert.True(plan is not null, what);
             Assert.Empty(plan.Operation.Steps);
-            Assert.Equal(Reason.PreflightFailed, FailoverAssessment.RefusalOf(plan.Operation)!.Reason);
+            Assert.Equal(Reason.PreflightFailed, plan.Operation.Refusal!.Reason);
             Assert.Contains(plan.Operation.Checks, c => c.Status == CheckStatus.Failed && c.Evidence.Contains(evidence, StringComparison.Ordinal) && c.Remedy.Contains(remedy, StringComparison.Ordinal));
         }
     }
@@ -33,7 +33,7 @@ public sealed class PacemakerRepairTests
     [Fact]
     public void A_node_that_is_down_is_repaired_and_one_of_the_agents_own_clusters_also_out_of_service()
     {
-        Assert.Null(RepairPlanner.BeforeInspection(SamplePacemaker.Sound().Down("pg03"), new RepairRequest { Node = "pg03" }, "id"));
-        Assert.Null(RepairPlanner.BeforeInspection(SampleView.Sound().Down("pg03").With("pg03", n => n with { Suspended = "ann@db" }), new RepairRequest { Node = "pg03" }, "id"));
+        Assert.Null(RepairChecks.BeforeInspection(SamplePacemaker.Sound().Down("pg03"), new RepairRequest { Node = "pg03" }));
+        Assert.Null(RepairChecks.BeforeInspection(SampleView.Sound().Down("pg03").With("pg03", n => n with { Suspended = "ann@db" }), new RepairRequest { Node = "pg03" }));
     }
 }

@@ -84,11 +84,11 @@ public sealed class PgcmNodesTests
     {
         var assessment = await AssessAsync(new FailoverRequest(), "pg01", "pg02", "pg03");
 
-        Assert.Empty(assessment.Plan.Steps);
+        Assert.Empty(assessment.Steps);
         Assert.Equal(Reason.ForeignAgent, assessment.Refusal!.Reason);
-        Assert.Contains("start pgcluster supervise there", assessment.Refusal.Message, StringComparison.Ordinal);
-        Assert.Contains("pg01, pg02, pg03", assessment.Refusal.Message, StringComparison.Ordinal);
-        Assert.Equal(["StoreQuorum", "AgentOfOurs"], assessment.Plan.Checks.Select(c => c.Name));
+        Assert.Contains("start pgcluster supervise there", assessment.Refusal!.Message, StringComparison.Ordinal);
+        Assert.Contains("pg01, pg02, pg03", assessment.Refusal!.Message, StringComparison.Ordinal);
+        Assert.Equal(["StoreQuorum", "AgentOfOurs"], assessment.Checks.Select(c => c.Name));
     }
 
     [Theory]
@@ -97,9 +97,9 @@ public sealed class PgcmNodesTests
     [InlineData("pg02")]
     public async Task Our_primary_moves_to_the_synchronous_standby_whoever_its_agent_is(params string[] theirs)
     {
-        var plan = (await AssessAsync(new FailoverRequest(), theirs)).Plan;
+        var plan = (await AssessAsync(new FailoverRequest(), theirs));
 
-        Assert.Null(FailoverAssessment.RefusalOf(plan));
+        Assert.Null(plan.Refusal);
         Assert.Equal(("pg01", "pg03"), (plan.From, plan.To));
         Assert.Equal(["lock", "recheck", "checkpoint", "move", "promote", "publish", "clear", "settle"], plan.Steps.Select(s => s.Name));
         Assert.Equal("pg01,pg02", plan.Steps[^1].Node);
@@ -109,9 +109,9 @@ public sealed class PgcmNodesTests
     [Fact]
     public async Task Their_primary_moves_too_and_what_nobody_sees_there_is_a_warning()
     {
-        var plan = (await AssessAsync(new FailoverRequest(), "pg01", "pg02")).Plan;
+        var plan = (await AssessAsync(new FailoverRequest(), "pg01", "pg02"));
 
-        Assert.Null(FailoverAssessment.RefusalOf(plan));
+        Assert.Null(plan.Refusal);
         Assert.Equal(["lock", "recheck", "move", "promote", "publish", "clear", "settle"], plan.Steps.Select(s => s.Name));
 
         // Nobody removes its lock file.
@@ -139,9 +139,9 @@ public sealed class PgcmNodesTests
         var keeper = Substitute.For<IPoolerAgent>();
         keeper.GetAsync(Token).ReturnsForAnyArgs(new PoolerInfo { Cluster = "shop", Name = "pg02", Host = "10.0.0.2", Port = 6432, State = PoolerState.Active, IsPgcm = true });
         _peers.Pooler(default!, default!).ReturnsForAnyArgs(keeper);
-        var plan = (await AssessAsync(new FailoverRequest(), _config with { Poolers = [new PoolerConfig { Name = "pg02", Host = "10.0.0.2", Keeper = new HostPort("10.0.0.2", 8080) }] }, "pg02")).Plan;
+        var plan = (await AssessAsync(new FailoverRequest(), _config with { Poolers = [new PoolerConfig { Name = "pg02", Host = "10.0.0.2", Keeper = new HostPort("10.0.0.2", 8080) }] }, "pg02"));
 
-        Assert.Null(FailoverAssessment.RefusalOf(plan));
+        Assert.Null(plan.Refusal);
         Assert.Equal(CheckStatus.Warning, plan.Checks.Single(c => c.Name == "PoolerUnseen").Status);
         Assert.DoesNotContain(plan.Checks, c => c.Name == "ProxyAlive");
         Assert.Equal(["pg02", "pg02", "pg02"], plan.Steps.Where(s => s.Name is "pause" or "repoint" or "resume").Select(s => s.Node));
@@ -239,12 +239,12 @@ public sealed class PgcmNodesTests
         return new ClusterObserver(_store, _peers, _config, TimeProvider.System).ObserveNodesAsync(Token);
     }
 
-    private Task<FailoverAssessment> AssessAsync(FailoverRequest request, params string[] theirs) => AssessAsync(request, _config, theirs);
+    private Task<OperationPlan> AssessAsync(FailoverRequest request, params string[] theirs) => AssessAsync(request, _config, theirs);
 
-    private async Task<FailoverAssessment> AssessAsync(FailoverRequest request, ClusterConfig config, params string[] theirs)
+    private async Task<OperationPlan> AssessAsync(FailoverRequest request, ClusterConfig config, params string[] theirs)
     {
         Script(theirs);
         var view = await new ClusterObserver(_store, _peers, config, TimeProvider.System).ObserveAsync(Token);
-        return FailoverPlanner.Assess(view, request, config.Failover, "op1");
+        return Plans.Of(view, request, config.Failover);
     }
 }

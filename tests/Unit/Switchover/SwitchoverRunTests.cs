@@ -15,7 +15,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     [Fact]
     public async Task A_run_calls_everything_in_the_order_of_its_plan()
     {
-        OperationResult result = await RunAsync(Plan(_options with { CopySchema = true }));
+        OperationReport result = await RunAsync(Plan(_options with { CopySchema = true }));
 
         Assert.Equal(OperationOutcome.Succeeded, result.Outcome);
         Assert.Equal(
@@ -26,11 +26,9 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     [Fact]
     public async Task A_rollback_copies_nothing()
     {
-        OperationPlan plan = SwitchoverPlanner.Plan(
-            "id", "new", "old", _options with { Stop = SwitchoverStop.ReadOnly, Verify = SwitchoverVerify.None }, SwitchoverEngine.Logical, rollback: true,
-            new SwitchoverLimits(), []);
+        var plan = Plan(_options with { Stop = SwitchoverStop.ReadOnly, Verify = SwitchoverVerify.None }, rollback: true);
 
-        OperationResult result = await RunAsync(plan);
+        OperationReport result = await RunAsync(plan);
 
         Assert.Equal(OperationOutcome.Succeeded, result.Outcome);
         Assert.Equal("begin lock catchup pause fence drain sequences turn open flip finish back unlock", string.Join(' ', _fake.Calls));
@@ -39,9 +37,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     [Fact]
     public void A_plan_with_a_failed_check_has_no_steps()
     {
-        OperationPlan plan = SwitchoverPlanner.Plan(
-            "id", "old", "new", _options, SwitchoverEngine.Logical, rollback: false, new SwitchoverLimits(),
-            [new PreflightCheck("SameDatabase", CheckStatus.Failed, "it is")]);
+        var plan = Plan(_options, rollback: false, new PreflightCheck("SameDatabase", CheckStatus.Failed, "it is")).Plan;
 
         Assert.Empty(plan.Steps);
     }
@@ -55,7 +51,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     {
         _fake.Fail(call, new PgClusterException(Reason.PostgresUnavailable, "gone"));
 
-        OperationResult result = await RunAsync(Plan(_options));
+        OperationReport result = await RunAsync(Plan(_options));
 
         Assert.Equal(OperationOutcome.RolledBack, result.Outcome);
         Assert.Equal(undone, string.Join(' ', _fake.Calls.SkipWhile(c => c != call).Skip(1).Where(c => c != "unlock")));
@@ -67,7 +63,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     {
         _fake.Fail("flip", new PgClusterException(Reason.PlanStale, "it was reset"));
 
-        OperationResult result = await RunAsync(Plan(_options));
+        OperationReport result = await RunAsync(Plan(_options));
 
         Assert.Equal(OperationOutcome.RolledBack, result.Outcome);
         Assert.DoesNotContain("switch", _fake.Calls);
@@ -79,7 +75,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     {
         _fake.Fail("flip", new PgClusterException(Reason.PostgresUnavailable, "the source does not answer"));
 
-        OperationResult result = await RunAsync(Plan(_options));
+        OperationReport result = await RunAsync(Plan(_options));
 
         Assert.Equal(OperationOutcome.NeedsOperator, result.Outcome);
         Assert.Equal("flip unlock", string.Join(' ', _fake.Calls.SkipWhile(c => c != "flip")));
@@ -93,10 +89,10 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     {
         _fake.LetGo("sequences", who);
 
-        OperationResult result = await RunAsync(Plan(_options));
+        OperationReport result = await RunAsync(Plan(_options));
 
-        Assert.Equal((OperationOutcome.RolledBack, Reason.SwitchoverCalledOff), (result.Outcome, result.Error!.Reason));
-        Assert.Contains(why, result.Error.Message, StringComparison.Ordinal);
+        Assert.Equal((OperationOutcome.RolledBack, Reason.SwitchoverCalledOff), (result.Outcome, result.ErrorReason));
+        Assert.Contains(why, result.Error, StringComparison.Ordinal);
         Assert.DoesNotContain("flip", _fake.Calls);
     }
 
@@ -105,7 +101,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     {
         _fake.LetGo("flip", "nodes");
 
-        OperationResult result = await RunAsync(Plan(_options));
+        OperationReport result = await RunAsync(Plan(_options));
 
         Assert.Equal(OperationOutcome.Succeeded, result.Outcome);
     }
@@ -132,9 +128,13 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
         Assert.Equal(("broken\t{", null), SwitchoverStatusText.Parse("broken\t{"));
     }
 
-    private static OperationPlan Plan(SwitchoverOptions options) =>
-        SwitchoverPlanner.Plan("id", "old", "new", options, SwitchoverEngine.Logical, rollback: false, new SwitchoverLimits(), []);
+    private static Task<OperationReport> RunAsync(DatabaseMove move) => move.RunAsync(null, TestContext.Current.CancellationToken);
 
-    private Task<OperationResult> RunAsync(OperationPlan plan) => new OperationRunner(TimeProvider.System, TimeSpan.FromSeconds(10)).RunAsync(
-        new SwitchoverRun(plan, _fake, _fake, _fake, _fake, null).Steps(), TestContext.Current.CancellationToken);
+    private DatabaseMove Plan(SwitchoverOptions options, bool rollback = false, params PreflightCheck[] checks)
+    {
+        var parts = Task.FromResult(new MoveParts(Guid.Empty, _fake, _fake, _fake, _fake, null));
+        var move = new DatabaseMove(new(options, SwitchoverEngine.Logical, rollback), new SwitchoverLimits(), _ => parts, TimeProvider.System, "", "");
+        move.Decide("old", "new", checks);
+        return move;
+    }
 }

@@ -1,0 +1,75 @@
+using System.CommandLine;
+using System.Globalization;
+using PgCluster.Client;
+
+namespace PgCluster.Agent.Commands;
+
+/// <summary>How every command leads through an operation: show the plan, or warn, ask, run and report. It comes to an exit code.</summary>
+internal sealed class OperationCommand(ParseResult parsed, IOperation operation)
+{
+    public static readonly Option<bool> DryRun = new("--dry-run") { Description = "Print checks and plan; change nothing." };
+    public static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Do not ask." };
+    public static readonly Option<string> Why = new("--reason") { Description = "Why, for the history.", DefaultValueFactory = _ => "" };
+
+    /// <summary>What is asked without --yes; null for nothing.</summary>
+    public string? Question { get; init; }
+
+    /// <summary>True when a plan with nothing to do is shown, and is no error.</summary>
+    public bool MayBeEmpty { get; init; }
+
+    public Action<OperationPlan, bool> ShowPlan { get; init; } = OperationOutput.ShowPlan;
+
+    /// <summary>Writers that run meanwhile, and measure the gap that they see; null for none.</summary>
+    public Func<WriteGapOptions>? Writers { get; init; }
+
+    public Action<OperationReport, WriteGapReport?> ShowJson { get; init; } = (report, _) => Output.Json(report, OutputJson.Indented.OperationReport);
+
+    /// <summary>How it ended, in a sentence.</summary>
+    public Func<OperationReport, FormattableString> Summary { get; init; } = report => $"{report.Outcome} in {report.DurationSeconds:0.000} s.";
+
+    public async Task<int> RunAsync(CancellationToken cancellationToken)
+    {
+        var (plan, json) = (operation.Plan, parsed.GetValue(ConfigurationOptions.Json));
+        if (parsed.GetValue(DryRun) || (MayBeEmpty && plan.HasNothingToDo))
+        {
+            ShowPlan(plan, json);
+            return plan.Refusal is null ? ExitCodes.Done : ExitCodes.Refused;
+        }
+
+        if (plan.Refusal is { } refusal)
+        {
+            throw refusal;
+        }
+
+        // With --json standard error has the steps only, for a program that follows them.
+        foreach (var warning in plan.Checks.Where(c => c.Status == CheckStatus.Warning && !json))
+        {
+            Console.Error.WriteLine($"warning: {warning.InOneLine()}");
+        }
+
+        if (Question is { } question && !parsed.GetValue(Yes)
+            && !await Task.Run(() => OperationOutput.Confirmed(question), cancellationToken).WaitAsync(cancellationToken))
+        {
+            return ExitCodes.Cancelled;
+        }
+
+        await using var meter = Writers is null ? null : await WriteGapMeter.StartAsync(Writers(), cancellationToken);
+        var report = await operation.RunAsync(new StepPrinter(json), cancellationToken);
+        var gap = meter is null ? null : await meter.StopAsync(CancellationToken.None);
+        (json ? ShowJson : Show)(report with { WriteGapSeconds = gap?.WriteGapMs / 1000 }, gap);
+        return ExitCodes.Of(report);
+    }
+
+    private void Show(OperationReport report, WriteGapReport? gap)
+    {
+        OperationOutput.ShowSteps(report);
+        Console.Out.WriteLine(Summary(report).ToString(CultureInfo.InvariantCulture));
+        OperationOutput.ShowError(report);
+        if (gap is not null)
+        {
+            Console.Out.WriteLine(string.Create(
+                CultureInfo.InvariantCulture,
+                $"{gap.Writers} writers, {gap.Commits} commits: write gap {gap.WriteGapMs:0} ms, {gap.ClientErrors} client errors, {gap.Reconnects} reconnects, {gap.LostCommits} lost, {gap.DoubledCommits} doubled."));
+        }
+    }
+}

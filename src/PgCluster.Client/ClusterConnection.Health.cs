@@ -1,0 +1,166 @@
+using PgCluster.Adapters;
+using PgCluster.Engine.Election;
+using PgCluster.Engine.Health;
+using PgCluster.Engine.Maintenance;
+using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Topology;
+
+namespace PgCluster.Client;
+
+// How well the nodes and the cluster are. Nothing here changes anything.
+public sealed partial class ClusterConnection
+{
+    /// <summary>
+    /// Each node's health in three views: looked at now by this caller, agreed on by the observers, decided by an administrator. Waits until each observer has written
+    /// again, at most two of their rounds. Without the store the consensus is Unknown.
+    /// </summary>
+    public async Task<IReadOnlyList<NodeHealth>> GetNodeHealthAsync(CancellationToken cancellationToken)
+    {
+        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
+        var looking = site.Prober.ProbeAllAsync(cancellationToken);
+        var reading = ReadConsensusAsync(site, cancellationToken);
+        var suspended = site.Observer.SuspendedAsync(cancellationToken);
+        await Task.WhenAll(looking, reading, suspended).ConfigureAwait(false);
+        return HealthRows.Nodes(site.Config, await looking.ConfigureAwait(false), await reading.ConfigureAwait(false), await suspended.ConfigureAwait(false));
+    }
+
+    /// <summary>Who has a vote on the nodes' health, how many are needed and who is missing.</summary>
+    /// <exception cref="PgClusterException">The store does not answer.</exception>
+    public async Task<QuorumStatus> GetQuorumAsync(CancellationToken cancellationToken)
+    {
+        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
+        return HealthRows.Quorum(site.Config, await site.Health.ReadAsync(cancellationToken).ConfigureAwait(false));
+    }
+
+    /// <summary>
+    /// A node to read from, see <see cref="ReadRouter"/>. It is healthy here when three looks in a row find it well; one whose looks failed three times within a minute, as
+    /// seen by this connection, is avoided. Without any limit asked for, failover.max_lag holds.
+    /// </summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.NoSuitableNode"/>, saying of each node why not.</exception>
+    public async Task<SyncedNode> FindReadNodeAsync(ReadRequest request, CancellationToken cancellationToken)
+    {
+        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
+        if (request is { MaxLagBytes: null, MaxLag: null, PastLsn: null })
+        {
+            request = request with { MaxLagBytes = site.Config.Failover.MaxLag };
+        }
+
+        var suspended = site.Observer.SuspendedAsync(cancellationToken);
+        var last = site.Observer.LastLeaderAsync(cancellationToken);
+        var trackers = site.Config.Nodes.ToDictionary(n => n.Name, n => new NodeHealthTracker(n.Name, _time), StringComparer.Ordinal);
+        for (var look = 0; look < NodeHealthTracker.Threshold; look++)
+        {
+            // Who failed is not asked again: a dead host costs the budget once.
+            foreach (var probe in await site.Prober.ProbeAsync(site.Config.Nodes.Where(n => trackers[n.Name].State == HealthState.Unknown), cancellationToken).ConfigureAwait(false))
+            {
+                trackers[probe.Node].Record(probe);
+                if (!probe.Success)
+                {
+                    _errors.Record(probe.Node, NodeErrorKind.Read);
+                }
+            }
+        }
+
+        var rows = site.Observer.Combine(
+            [.. site.Config.Nodes.Select(n => (n, trackers[n.Name].Last?.Report, trackers[n.Name].Last?.Detail ?? ""))], await suspended.ConfigureAwait(false));
+        var end = WalEnd.Of([.. rows.Select(r => r.Postgres).OfType<PostgresStatus>()], await last.ConfigureAwait(false));
+        return ReadRouter.Choose(
+            site.Config.Name,
+            [.. rows.Select(r => new ReadCandidate(end.Measure(r), trackers[r.Name].State, _errors.IsOpen(r.Name), trackers[r.Name].Last?.Detail ?? ""))],
+            request,
+            Random.Shared.Next);
+    }
+
+    /// <summary>Looks at everything that the cluster's health and its next failover depend on; changes nothing. What does not answer is a check that says so.</summary>
+    public async Task<IReadOnlyList<PreflightCheck>> CheckAsync(CancellationToken cancellationToken)
+    {
+        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
+        var viewing = site.Observer.ObserveAsync(cancellationToken);
+        var agreeing = ReadConsensusAsync(site, cancellationToken);
+        var rehearsing = OrNullAsync(RehearseElectionAsync(cancellationToken));
+        var clocks = ReadClocksAsync(site, cancellationToken);
+        var settings = ReadSettingsAsync(site, cancellationToken);
+        await Task.WhenAll(viewing, agreeing, rehearsing, clocks, settings).ConfigureAwait(false);
+        var view = await viewing.ConfigureAwait(false);
+        var ballot = view.Store.HasQuorum ? await OrNullAsync(ElectionBallot.ReadAsync(_store, _file, cancellationToken)).ConfigureAwait(false) : null;
+        var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken).ConfigureAwait(false);
+        return Checkup.Run(new CheckupFacts
+        {
+            Config = site.Config,
+            OpenFiles = SecretFile.FindOpen(_file),
+            View = view,
+            Leader = ballot?.State.Leader,
+            LastLeader = ballot?.LastLeader,
+            StoreWasRead = ballot is not null && suspensionRead,
+            Suspension = suspension,
+            Consensus = await agreeing.ConfigureAwait(false),
+            Outlook = await rehearsing.ConfigureAwait(false),
+            ClockOffsets = await clocks.ConfigureAwait(false),
+            Settings = await settings.ConfigureAwait(false),
+        });
+    }
+
+    /// <summary>True when no check failed; a warning is no failure.</summary>
+    public static bool IsSound(IEnumerable<PreflightCheck> checks) => Checkup.IsSound(checks);
+
+    private static async Task<ConsensusView?> ReadConsensusAsync(ClusterSite site, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var observers = await site.Health.ReadAsync(cancellationToken).ConfigureAwait(false);
+            return HealthConsensus.Judge(observers, site.Config.Nodes.Select(n => n.Name), site.Config.Health);
+        }
+        catch (PgClusterException)
+        {
+            // What this caller sees is worth showing also when nobody can say what the others do.
+            return null;
+        }
+    }
+
+    private static async Task<T?> OrNullAsync<T>(Task<T> work)
+        where T : class?
+    {
+        try
+        {
+            return await work.ConfigureAwait(false);
+        }
+        catch (PgClusterException)
+        {
+            // The store's health is a check of its own.
+            return null;
+        }
+    }
+
+    private async Task<(bool Read, ClusterSuspension? Suspension)> ReadSuspensionAsync(bool hasQuorum, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return hasQuorum ? (true, await Suspension.ReadAsync(_store, cancellationToken).ConfigureAwait(false)) : (false, null);
+        }
+        catch (PgClusterException)
+        {
+            return (false, null);
+        }
+    }
+
+    /// <summary>How far each agent's clock is off at least: what it says lies before the question or after the answer.</summary>
+    private async Task<IReadOnlyDictionary<string, TimeSpan>> ReadClocksAsync(ClusterSite site, CancellationToken cancellationToken)
+    {
+        var asked = await Task.WhenAll(site.Config.Nodes.Select(async node =>
+        {
+            var before = _time.GetUtcNow();
+            var probe = (await site.Prober.ProbeAsync([node], cancellationToken).ConfigureAwait(false))[0];
+            var after = _time.GetUtcNow();
+            TimeSpan? offset = probe.Report?.ObservedAt is not { } said ? null : said > after ? said - after : said < before ? said - before : TimeSpan.Zero;
+            return (node.Name, Offset: offset);
+        })).ConfigureAwait(false);
+        return asked.Where(a => a.Offset is not null).ToDictionary(a => a.Name, a => a.Offset!.Value, StringComparer.Ordinal);
+    }
+
+    private static async Task<IReadOnlyDictionary<string, ServerSettings>> ReadSettingsAsync(ClusterSite site, CancellationToken cancellationToken)
+    {
+        var asked = await Task.WhenAll(site.Config.Nodes.Select(async node =>
+            (node.Name, Settings: await OrNullAsync(site.Servers.ReadSettingsAsync(node, site.Config.Postgres.ConnectTimeout, cancellationToken)).ConfigureAwait(false)))).ConfigureAwait(false);
+        return asked.Where(a => a.Settings is not null).ToDictionary(a => a.Name, a => a.Settings!, StringComparer.Ordinal);
+    }
+}

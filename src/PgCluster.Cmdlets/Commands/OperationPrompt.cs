@@ -1,0 +1,98 @@
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary>How every cmdlet leads through an operation: refuse, warn, ask or show the plan, run with progress, report.</summary>
+/// <param name="pipeline">The cmdlet's.</param>
+/// <param name="operation">The operation.</param>
+/// <param name="title">Stands above the question and the progress bar.</param>
+internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operation, string title)
+{
+    /// <summary>What would change: the line of -WhatIf and the question of -Confirm.</summary>
+    public string Change { get => field ?? title; init; }
+
+    /// <summary>True when it cannot be taken back, and is asked about as if the cmdlet were of high impact.</summary>
+    public bool IsSevere { get; init; }
+
+    /// <summary>What -WhatIf returns.</summary>
+    public IEnumerable<object> Preview { get => field ?? operation.Plan.Steps; init; }
+
+    /// <summary>What the run returns.</summary>
+    public Func<OperationReport, object> Result { get; init; } = report => report;
+
+    /// <summary>How it ended, in a sentence.</summary>
+    public Func<OperationReport, string> Summary
+    {
+        get => field ?? (report => report.Error is null ? $"{title}: done." : $"{title}: {report.Outcome}: {report.Error}.");
+        init;
+    }
+
+    /// <summary>What it is called after Ctrl+C, and what that does before the point of no return.</summary>
+    public (string Name, string Effect) OnStop { get; init; } = ("operation", "what can be undone is undone");
+
+    /// <summary>How many steps a plan has, and which is its point of no return.</summary>
+    public static string CountSteps(OperationPlan plan) =>
+        $"{plan.Steps.Count} steps{(plan.Steps.FirstOrDefault(s => s.PointOfNoReturn) is { } last ? $", point of no return at step {last.Number} ({last.Name})" : "")}";
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        if (await AskAsync())
+        {
+            await CarryOutAsync(cancellationToken);
+        }
+    }
+
+    /// <summary>True when there is something to do, and it is to be done.</summary>
+    public async Task<bool> AskAsync()
+    {
+        if (operation.Plan.Refusal is { } refusal)
+        {
+            throw refusal;
+        }
+
+        foreach (var check in operation.Plan.Checks.Where(c => c.Status == CheckStatus.Warning))
+        {
+            pipeline.Warning(check.InOneLine());
+        }
+
+        if (operation.Plan.HasNothingToDo)
+        {
+            return false;
+        }
+
+        var (yes, whatIf) = await pipeline.ShouldProcessAsync(Change, $"{Change}\nDo you want to go on?", title, IsSevere);
+        foreach (var item in whatIf ? Preview : [])
+        {
+            await pipeline.WriteAsync(item);
+        }
+
+        return yes;
+    }
+
+    public async Task CarryOutAsync(CancellationToken cancellationToken)
+    {
+        var progress = new OperationProgress(pipeline, operation.Plan, title);
+        OperationReport report;
+        using (cancellationToken.Register(() => pipeline.Announce(progress.Committed
+            ? $"The {OnStop.Name} is past its point of no return: it goes on to its end."
+            : $"The {OnStop.Name} is being stopped: {OnStop.Effect}.")))
+        {
+            report = await operation.RunAsync(progress, cancellationToken);
+        }
+
+        if (cancellationToken.IsCancellationRequested)
+        {
+            // Nobody takes a report or an error any more. A database move may have no cluster, and so no history.
+            pipeline.Announce(Summary(report) + (operation.Plan.IsDatabaseMove ? "" : $" The report is in the history: Get-PgClusterHistory -Id {report.Id}"));
+            return;
+        }
+
+        await pipeline.WriteAsync(Result(report));
+        if (report.Outcome != OperationOutcome.Succeeded)
+        {
+            // Whatever failed first: that a person has to look outweighs it.
+            var reason = report.Outcome == OperationOutcome.NeedsOperator ? Reason.NeedsOperator : report.ErrorReason ?? Reason.RolledBack;
+            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(reason, Summary(report)) { Report = report }));
+        }
+    }
+}

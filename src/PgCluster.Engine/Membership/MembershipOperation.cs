@@ -1,0 +1,194 @@
+using System.Globalization;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Failover;
+using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Store;
+using PgCluster.Engine.Synchronous;
+using PgCluster.Engine.Topology;
+
+namespace PgCluster.Engine.Membership;
+
+/// <summary>What adding, changing and removing a node share: its record in the store, and the wait until the agents work with it.</summary>
+public abstract class MembershipOperation(ClusterScope cluster, ClusterConfig file, string name, string why, string actor)
+    : ClusterOperation(cluster, why.Length > 0 ? $"{name}: {why}" : name, actor)
+{
+    private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(100);
+
+    private readonly string _key = StoreKeys.Members + name;
+    private StoreEntry? _before;
+    private long _written;
+
+    protected override string Purpose => $"{Plan.Kind} {name}";
+
+    /// <summary>The record before this run's first write; null without a record, or before that write.</summary>
+    protected MemberRecord? Before => MemberRecord.FromJson(_before?.Value);
+
+    /// <summary>True where the leader chooses standbys that commits wait for.</summary>
+    protected bool CommitsWait => Config.Synchronous.Mode is not (SynchronousMode.Manual or SynchronousMode.Performance);
+
+    /// <summary>Until the leader has put other standbys in the place of this one.</summary>
+    protected TimeSpan ToSettle => SynchronousPolicyRule.Settled + (2 * ToNotice);
+
+    /// <summary>Until every agent has noticed a change and begun anew with it.</summary>
+    private TimeSpan ToNotice => Config.Agent.StateTtl + (10 * Config.Agent.ProbeInterval) + ClusterMembership.LongestDrain;
+
+    public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
+        Decide(await LookAsync(cancellationToken).ConfigureAwait(false));
+
+    public abstract OperationPlan Decide(MembershipFacts facts);
+
+    protected void AgentsStep(string text, IEnumerable<NodeConfig> nodes)
+    {
+        string[] agents = [.. nodes.Select(n => n.Name)];
+        Step("agents", text, agents, ToNotice, ct => AgentsAsync(agents, ToNotice, ct));
+    }
+
+    protected override async Task<string> LockAsync(CancellationToken cancellationToken)
+    {
+        var held = await base.LockAsync(cancellationToken).ConfigureAwait(false);
+        return (await Members.ReadAsync(Store, cancellationToken).ConfigureAwait(false)).Revision == Plan.Revision
+            ? held
+            : throw new PgClusterException(Reason.PlanStale, "the cluster's nodes have changed since the plan was made") { Target = name };
+    }
+
+    /// <summary>Under the lock for the moment of the write only: a copy may take hours, and a failover must be possible meanwhile.</summary>
+    protected StepAction WriteLocked(string result, Func<MemberRecord, MemberRecord> change) => async cancellationToken =>
+    {
+        try
+        {
+            await LockAsync(cancellationToken).ConfigureAwait(false);
+            return await WriteAsync(result, change, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            await UnlockAsync(CancellationToken.None).ConfigureAwait(false);
+        }
+    };
+
+    protected async Task<string> WriteAsync(string result, Func<MemberRecord, MemberRecord> change, CancellationToken cancellationToken)
+    {
+        var entry = await Store.GetAsync(_key, cancellationToken).ConfigureAwait(false);
+        var record = change(MemberRecord.FromJson(entry?.Value) ?? new MemberRecord());
+        _before = _written == 0 ? entry : _before;
+        var commit = await Store.CommitAsync(
+            [
+                entry is null ? new StoreCondition.Absent(_key) : new StoreCondition.ModRevisionIs(_key, entry.ModRevision),
+                new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision),
+            ],
+            record.Removed
+                ? [new StoreOperation.Put(_key, record.ToJson()), new StoreOperation.Delete(StoreKeys.SuspendedNodes + name)]
+                : [new StoreOperation.Put(_key, record.ToJson())],
+            cancellationToken).ConfigureAwait(false);
+        _written = commit.Succeeded ? commit.Revision : throw new PgClusterException(Reason.LockLost, "the cluster's lock is not this caller's any more") { Target = name };
+        return $"{result} since revision {_written}";
+    }
+
+    protected async Task<string> UnwaitedAsync(CancellationToken cancellationToken)
+    {
+        while (SynchronousPolicyRecord.FromJson((await Store.GetAsync(StoreKeys.Synchronous, cancellationToken).ConfigureAwait(false))?.Value) is { } policy
+            && policy.InForce.Any(p => p.Standbys.Contains(name, StringComparer.OrdinalIgnoreCase)))
+        {
+            await Task.Delay(Poll, Time, cancellationToken).ConfigureAwait(false);
+        }
+
+        return $"no commit waits for {name}";
+    }
+
+    /// <summary>Puts back what stood there before this run, unless somebody else has written since.</summary>
+    protected async Task<string> TakeBackAsync(CancellationToken cancellationToken)
+    {
+        if (_written == 0)
+        {
+            return "nothing was written";
+        }
+
+        while (true)
+        {
+            try
+            {
+                return await TryTakeBackAsync(cancellationToken).ConfigureAwait(false);
+            }
+            catch (PgClusterException e) when (IsSilence(e))
+            {
+                // Whether it was written is not known: looked at again, as long as there is time for undoing.
+                await Task.Delay(Poll, Time, cancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Waits until nothing is missing; shortly before the step's time is over, the error says what was.</summary>
+    protected async Task UntilAsync(TimeSpan budget, Func<IReadOnlyList<NodeReport>, string?> missing, CancellationToken cancellationToken)
+    {
+        var began = Time.GetTimestamp();
+        while (await WhatIsMissingAsync().ConfigureAwait(false) is { } what)
+        {
+            if (Time.GetElapsedTime(began) > 0.9 * budget)
+            {
+                throw new PgClusterException(Reason.StepTimeout, string.Create(CultureInfo.InvariantCulture, $"not within {0.9 * budget.TotalSeconds:0.#} s: {what}")) { Target = name };
+            }
+
+            await Task.Delay(Poll, Time, cancellationToken).ConfigureAwait(false);
+        }
+
+        async Task<string?> WhatIsMissingAsync()
+        {
+            try
+            {
+                return missing(await ReportsAsync(cancellationToken).ConfigureAwait(false));
+            }
+            catch (PgClusterException e) when (IsSilence(e))
+            {
+                return e.Message;
+            }
+        }
+    }
+
+    private async Task<MembershipFacts> LookAsync(CancellationToken cancellationToken)
+    {
+        var view = await Observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
+        if (!view.Store.HasQuorum)
+        {
+            return new MembershipFacts(file, Members.Unread, view, Initialized: false);
+        }
+
+        var members = Members.ReadAsync(Store, cancellationToken);
+        var cluster = Store.GetAsync(StoreKeys.Cluster, cancellationToken);
+        var last = Store.GetAsync(StoreKeys.LastLeader, cancellationToken);
+        return new MembershipFacts(
+            file, await members.ConfigureAwait(false), view,
+            Initialized: await cluster.ConfigureAwait(false) is not null || await last.ConfigureAwait(false) is not null);
+    }
+
+    private async Task<string> AgentsAsync(string[] agents, TimeSpan budget, CancellationToken cancellationToken)
+    {
+        // An agent that is down reads the members when it starts.
+        var speaking = (await ReportsAsync(cancellationToken).ConfigureAwait(false)).Select(r => r.Name).Intersect(agents, StringComparer.Ordinal).ToArray();
+        await UntilAsync(
+            budget,
+            reports => speaking.Except(reports.Where(r => r.MembersRevision >= _written).Select(r => r.Name), StringComparer.Ordinal).ToArray() is { Length: > 0 } missing
+                ? $"{string.Join(", ", missing)} do not work with the new nodes yet"
+                : null,
+            cancellationToken).ConfigureAwait(false);
+        return $"{string.Join(", ", speaking)} work with the new nodes";
+    }
+
+    private async Task<string> TryTakeBackAsync(CancellationToken cancellationToken)
+    {
+        if ((await Store.GetAsync(_key, cancellationToken).ConfigureAwait(false))?.Value == _before?.Value)
+        {
+            return "as it was";
+        }
+
+        var commit = await Store.CommitAsync(
+            [new StoreCondition.ModRevisionIs(_key, _written)],
+            [_before is { } before ? new StoreOperation.Put(_key, before.Value) : new StoreOperation.Delete(_key)],
+            cancellationToken).ConfigureAwait(false);
+        return commit.Succeeded ? "as it was" : throw new PgClusterException(Reason.PlanStale, $"{_key} was written by somebody else meanwhile: it stays so") { Target = name };
+    }
+
+    private static bool IsSilence(PgClusterException e) => e.Reason is Reason.StoreUnavailable or Reason.NoQuorum;
+
+    private async Task<IReadOnlyList<NodeReport>> ReportsAsync(CancellationToken cancellationToken) =>
+        [.. (await Store.ListAsync(StoreKeys.Nodes, cancellationToken).ConfigureAwait(false)).Entries.Select(e => NodeReport.FromJson(e.Value)).OfType<NodeReport>()];
+}

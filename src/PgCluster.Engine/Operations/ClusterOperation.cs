@@ -1,0 +1,111 @@
+using System.Globalization;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Store;
+using PgCluster.Engine.Topology;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>A cluster with the nodes that it had at one moment, and the ways to them.</summary>
+public sealed record ClusterScope(IClusterStore Store, IClusterPeers Peers, ClusterConfig Config, TimeProvider Time);
+
+/// <summary>An operation on a cluster: it works under the cluster's lock, and its report goes to the cluster's history.</summary>
+public abstract class ClusterOperation(ClusterScope cluster, string why, string actor)
+    : Operation(cluster.Time, cluster.Config.Failover.UndoTimeout, why, actor)
+{
+    private IStoreLock? _lock;
+    private OperationToken? _token;
+
+    protected ClusterScope Cluster => cluster;
+
+    protected IClusterStore Store => cluster.Store;
+
+    protected IClusterPeers Peers => cluster.Peers;
+
+    protected ClusterConfig Config => cluster.Config;
+
+    protected FailoverConfig Options => Config.Failover;
+
+    protected StoreKeys Keys => new(Config.Etcd.PrimaryKey);
+
+    protected ClusterObserver Observer => field ??= new(Store, Peers, Config, Time);
+
+    /// <summary>What proves the lock to the agents.</summary>
+    protected OperationToken Token => _token ?? throw new InvalidOperationException("the lock comes first");
+
+    protected bool WasLocked => _token is not null;
+
+    /// <summary>What others are told who find the lock taken.</summary>
+    protected virtual string Purpose => $"{Plan.Kind} of {Plan.Node}";
+
+    /// <summary>The lock that the caller holds already; null when the operation takes its own.</summary>
+    protected virtual string? HeldLockKey => null;
+
+    /// <summary>Looks at the cluster and makes the plan. Changes nothing.</summary>
+    public abstract Task<OperationPlan> PlanAsync(CancellationToken cancellationToken);
+
+    protected void LockStep(string text = "take the cluster's lock") =>
+        Step("lock", text, null, Options.LockTimeout, LockAsync, ("give the lock back, at the end in any case", null), atEnd: UnlockAsync);
+
+    protected void CheckpointStep(string primary) =>
+        Step("checkpoint", $"checkpoint {primary}, so that the one at shutdown is small", [primary], Options.MigrateTimeout, Guarded(async ct =>
+        {
+            await Peers.Node(primary).CheckpointAsync(Token, ct).ConfigureAwait(false);
+            return "";
+        }));
+
+    /// <summary>Ends a step as soon as the lock is lost, and says so.</summary>
+    protected virtual StepAction Guarded(StepAction step) => async cancellationToken =>
+    {
+        var lost = _lock?.Lost ?? CancellationToken.None;
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lost);
+        try
+        {
+            linked.Token.ThrowIfCancellationRequested();
+            return await step(linked.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException e) when (lost.IsCancellationRequested)
+        {
+            throw new PgClusterException(Reason.LockLost, "the lease of the cluster's lock ended", e);
+        }
+    };
+
+    protected virtual async Task<string> LockAsync(CancellationToken cancellationToken)
+    {
+        if (HeldLockKey is { } held)
+        {
+            _token = await Store.GetLockAsync(Keys.Lock, cancellationToken).ConfigureAwait(false) is { } owner && owner.Key == held
+                ? new OperationToken(Plan.Id, held, owner.CreateRevision)
+                : throw new PgClusterException(Reason.LockLost, $"the caller's lock {held} does not hold the cluster");
+        }
+        else
+        {
+            _lock = await Store.AcquireLockAsync(
+                Keys.Lock, new LockHolder(Actor, Purpose), Options.LockTtl, Options.LockTimeout, cancellationToken).ConfigureAwait(false);
+            _token = new OperationToken(Plan.Id, _lock.Key, _lock.CreateRevision);
+        }
+
+        return string.Create(CultureInfo.InvariantCulture, $"{Token.LockKey} at revision {Token.LockRevision}");
+    }
+
+    protected virtual async Task<string> UnlockAsync(CancellationToken cancellationToken)
+    {
+        if (Interlocked.Exchange(ref _lock, null) is { } held)
+        {
+            await held.DisposeAsync().ConfigureAwait(false);
+        }
+
+        return WasLocked ? "given back" : "was not held";
+    }
+
+    protected override Task RecordAsync(OperationReport report) => OperationHistory.TryAddAsync(Store, report, Options.UndoTimeout, Time);
+
+    protected async Task<PostgresStatus> ServerOfAsync(string node, CancellationToken cancellationToken) =>
+        (await Peers.Node(node).GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres;
+
+    protected UpstreamAddress AddressOf(string name)
+    {
+        var node = Config.Node(name);
+        return new UpstreamAddress(node.Name, node.Host, node.Port);
+    }
+}

@@ -1,0 +1,252 @@
+using System.Globalization;
+using PgCluster.Engine.Failover;
+using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Topology;
+
+namespace PgCluster.Engine.Pacemaker;
+
+/// <summary>The failover where Pacemaker moves the primary: it is asked, and waited for. Whatever becomes of it, the constraint goes.</summary>
+internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest request) : FailoverOperation(cluster, request)
+{
+    private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(200);
+
+    private bool _asked;
+
+    public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
+    {
+        if (await base.PlanAsync(cancellationToken).ConfigureAwait(false) is { Steps.Count: > 0, To: { } target })
+        {
+            var rehearsed = await SimulateAsync(target, cancellationToken).ConfigureAwait(false);
+            Plan = Plan with { Checks = [.. Plan.Checks, rehearsed], Steps = rehearsed.Status == CheckStatus.Failed ? [] : Plan.Steps };
+        }
+
+        return Plan;
+    }
+
+    protected override void AddSteps(ClusterView view, string target)
+    {
+        var (from, isPgcm) = (view.Primary!.Name, view.Primary.IsPgcm);
+
+        // Where Pacemaker runs nothing there is nobody to wait for; nor is there where nobody removes the lock file.
+        string[] standbys = [.. view.Nodes
+            .Where(n => n.Name != target && n.Answers && (n.Name != from || !isPgcm) && view.Pacemaker?.Of(n.Name) is { IsOnline: true, InStandby: false })
+            .Select(n => n.Name)];
+
+        LockStep();
+        RecheckStep(RecheckNodesAsync);
+        if (!isPgcm)
+        {
+            CheckpointStep(from);
+        }
+
+        PauseStep();
+        Step("move", $"ask Pacemaker to move the primary from {from} to {target}", [target], Options.MigrateTimeout,
+            Guarded(MoveAsync), undo: ("take the constraint back, at the end in any case, and wait for a primary", UndoMoveAsync), atEnd: ClearAsync);
+        Step("promote", $"wait until {target} accepts writes, and publish its address", [target], Options.MigrateTimeout,
+            Guarded(PromoteAsync), pointOfNoReturn: true);
+        ResumeSteps();
+        Step("clear", "take back the constraint that moved the primary", [target], Options.MigrateTimeout, ClearAsync);
+        Step("settle", $"{(isPgcm ? "wait until the others" : $"have {from} started as a standby where that is safe, and wait until all")} stream from {target}",
+            standbys, Options.FollowTimeout, ct => SettleAsync(standbys, ct));
+    }
+
+    /// <summary>What Pacemaker itself says that it would do.</summary>
+    private async Task<PreflightCheck> SimulateAsync(string target, CancellationToken cancellationToken)
+    {
+        const string Name = PreflightCheck.PacemakerWouldDo;
+        using var budget = new CancellationTokenSource(Config.Pacemaker.QueryTimeout * 3, Time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        try
+        {
+            var actions = await Peers.AnyAsync(Config, target, agent => agent.SimulateMoveAsync(target, linked.Token)).ConfigureAwait(false);
+            return actions.Count > 0
+                ? new PreflightCheck(Name, CheckStatus.Passed, string.Join("; ", actions))
+                : new PreflightCheck(Name, CheckStatus.Failed, $"Pacemaker would do nothing when it is asked to move the primary to {target}", "crm_simulate --live-check -s says what keeps it", Reason.TargetNotEligible);
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return new PreflightCheck(Name, CheckStatus.Warning, $"what Pacemaker would do cannot be rehearsed: {e.Message}", "see whether crm_simulate is installed there");
+        }
+    }
+
+    private async Task<string> RecheckNodesAsync(CancellationToken cancellationToken)
+    {
+        PacemakerReport? seen = null;
+        try
+        {
+            while (true)
+            {
+                var nodes = await Observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false);
+                var target = Of(nodes, Target.Name);
+                RefuseChanged(Of(nodes, Plan.From!), target);
+
+                // Where the target's agent does not say what Pacemaker has, any other does: nobody else is asked for the move either.
+                seen = target.IsPgcm ? nodes.Select(n => n.Pacemaker).FirstOrDefault(p => p is { Error: null }) : target.Pacemaker;
+                if (seen is { Error: null } && seen.Primary == Plan.From && seen.Synchronous == Target.Name)
+                {
+                    return string.Create(CultureInfo.InvariantCulture, $"revision {Plan.Revision}, {Target.Name} is the synchronous standby and has replayed {target.Postgres?.ReplayLsn?.ToString() ?? "what its agent does not say"}");
+                }
+
+                if (seen is not { Error: null, Synchronous: null } || seen.Primary != Plan.From)
+                {
+                    throw Stale(seen, null);
+                }
+
+                // Its resource agent names nobody while it takes note of a standby that has come or gone.
+                await Task.Delay(BetweenLooks, Time, cancellationToken).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException e) when (seen is not null)
+        {
+            throw Stale(seen, e);
+        }
+    }
+
+    private static void RefuseChanged(NodeObservation primary, NodeObservation target)
+    {
+        if (new[] { primary, target }.FirstOrDefault(n => !n.Answers) is { } silent)
+        {
+            throw new PgClusterException(Reason.AgentUnreachable, $"the agent of {silent.Name} does not answer: {silent.Node.Evidence}") { Target = silent.Name };
+        }
+
+        if (!primary.IsRunningPrimary)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{primary.Name} is {primary.Node.Role} and {primary.Node.State} now") { Target = primary.Name };
+        }
+    }
+
+    private PgClusterException Stale(PacemakerReport? seen, Exception? inner) => new(
+        Reason.PlanStale, $"Pacemaker has {seen?.Primary ?? "nobody"} as the primary and {seen?.Synchronous ?? "nobody"} as its synchronous standby now{(seen?.Error is { } error ? $": {error}" : "")}", inner) { Target = Target.Name };
+
+    private async Task<string> MoveAsync(CancellationToken cancellationToken)
+    {
+        // From here it is Pacemaker's to say.
+        (_asked, Primary) = (true, null);
+        await Peers.AnyAsync(Config, Target.Name, agent => agent.MoveAsync(Token, Target.Name, cancellationToken)).ConfigureAwait(false);
+        return $"Pacemaker was asked to move the primary to {Target.Name}";
+    }
+
+    private async Task<string> PromoteAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return Promoted(await Peers.AnyAsync(Config, Target.Name, agent => agent.WaitForPromotionAsync(Token, Target.Name, cancellationToken)).ConfigureAwait(false));
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            // Nothing of ours was decided: with the constraint gone Pacemaker chooses, and whoever it is will be waited for.
+            throw new PgClusterException(Reason.PlanStale, $"Pacemaker did not make {Target.Name} the primary in time: {e.Message}", e) { Target = Target.Name };
+        }
+    }
+
+    /// <summary>Until there is a primary that Pacemaker and the store agree on: the old one, or the target after all. The poolers are led to it before they are resumed.</summary>
+    private async Task<string> UndoMoveAsync(CancellationToken cancellationToken)
+    {
+        var cleared = await ClearAsync(cancellationToken).ConfigureAwait(false);
+        while (true)
+        {
+            var nodes = await Observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false);
+            if (nodes.FirstOrDefault(n => n.IsRunningPrimary && (n.IsPgcm || n.Pacemaker?.Primary == n.Name)) is { Name: var name })
+            {
+                Primary = name;
+                return $"{cleared}; {name} is the primary{(name == Plan.From ? " still" : "")}, and {await LeadToAsync(Config.Node(name), cancellationToken).ConfigureAwait(false)}";
+            }
+
+            await Task.Delay(BetweenLooks, Time, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>By any agent. Where nobody was promoted the target may be gone with its host, and poolers are paused while it is waited for.</summary>
+    private async Task<string> ClearAsync(CancellationToken cancellationToken)
+    {
+        if (!_asked)
+        {
+            return "nothing was left";
+        }
+
+        await Peers.ClearMoveAsync(Config, Time, Promotion is null ? Plan.From! : Target.Name, cancellationToken).ConfigureAwait(false);
+        _asked = false;
+        return "the constraint was taken back";
+    }
+
+    private async Task<string> SettleAsync(string[] nodes, CancellationToken cancellationToken)
+    {
+        var left = nodes.ToList();
+        var settled = "";
+        if (!Config.Pacemaker.ClearLockFile)
+        {
+            left.Remove(Plan.From!);
+            settled = $"; {Plan.From} is left down (pacemaker.clear_lock_file)";
+        }
+        else if (!left.Contains(Plan.From!))
+        {
+            settled = $"; {Plan.From} is left as Pacemaker has it";
+        }
+        else
+        {
+            settled = "; " + await BringBackAsync(Plan.From!, cancellationToken).ConfigureAwait(false);
+        }
+
+        var states = new Dictionary<string, string>(StringComparer.Ordinal);
+        try
+        {
+            while (left.Count > 0)
+            {
+                foreach (var node in (await Observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false)).Where(n => left.Contains(n.Name)))
+                {
+                    states[node.Name] = node.Node.Evidence;
+                    if (Streams(node))
+                    {
+                        left.Remove(node.Name);
+                    }
+                }
+
+                await Task.Delay(BetweenLooks, Time, cancellationToken).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException e)
+        {
+            throw new PgClusterException(
+                Reason.StepTimeout, $"{string.Join("; ", left.Select(name => $"{name} does not stream from {Target.Name}: {states.GetValueOrDefault(name)}"))}", e) { Target = left[0] };
+        }
+
+        return $"{string.Join(", ", nodes.Where(states.ContainsKey))} stream from {Target.Name}{settled}";
+    }
+
+    private bool Streams(NodeObservation node)
+    {
+        if (node.Node is not { Role: NodeRole.Standby, State: NodeState.Running } || node.Node.Upstream != Target.Name || (!node.IsPgcm && node.Node.Timeline < Promotion!.Timeline))
+        {
+            return false;
+        }
+
+        return node.Name != Plan.From || node.Pacemaker?.Of(node.Name) is not { Failures.Count: > 0 };
+    }
+
+    /// <summary>It has to have stopped first, which Pacemaker sees to.</summary>
+    private async Task<string> BringBackAsync(string name, CancellationToken cancellationToken)
+    {
+        while (await LookAsync(name, cancellationToken).ConfigureAwait(false) is { Postgres.PostmasterPid: not 0, Postgres.Role: NodeRole.Primary })
+        {
+            await Task.Delay(BetweenLooks, Time, cancellationToken).ConfigureAwait(false);
+        }
+
+        return await Peers.Pacemaker(name).SettleAsync(Token, AddressOf(Target.Name), cancellationToken).ConfigureAwait(false);
+    }
+
+    private static NodeObservation Of(IEnumerable<NodeObservation> nodes, string name) =>
+        nodes.FirstOrDefault(n => n.Name == name) ?? throw new PgClusterException(Reason.NodeNotFound, $"no node is named {name}") { Target = name };
+
+    private async Task<NodeReport?> LookAsync(string name, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await Peers.Node(name).GetStatusAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (PgClusterException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,51 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Daemons;
+using PgCluster.Engine.Failover;
+using PgCluster.Engine.Maintenance;
+using PgCluster.Engine.Membership;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.Restart;
+using PgCluster.Engine.Topology;
+
+namespace PgCluster.Tests.Unit;
+
+/// <summary>The plans of operations for given facts. There is neither a store nor an agent: deciding asks nobody.</summary>
+static class Plans
+{
+    public static OperationPlan Of(ClusterView view, FailoverRequest request, FailoverConfig options) =>
+        FailoverOperation.For(Offline(view, options), request).Decide(view);
+
+    public static OperationPlan Of(ClusterView view, RestartRequest request, FailoverConfig options) =>
+        new RestartOperation(Offline(view, options), request).Decide(view);
+
+    public static RepairPlan Of(ClusterView view, RepairRequest request, RejoinInspection found, FailoverConfig options)
+    {
+        var repair = new RepairOperation(Offline(view, options), request);
+        repair.Decide(RepairChecks.Assess(view, request, found));
+        return repair.Details;
+    }
+
+    public static OperationPlan Of(ClusterView view, NodeSuspensionRequest request, ClusterConfig config) =>
+        new NodeSuspensionOperation(Offline(config), request).Decide(view);
+
+    public static OperationPlan Of(ClusterView view, DaemonList daemons, DaemonUpgradeRequest request, ClusterConfig config) =>
+        new DaemonUpgradeOperation(Offline(config), request).Decide(view, daemons);
+
+    public static OperationPlan Of(InitializeFacts facts, InitializeRequest request) =>
+        new InitializeOperation(Offline(facts.Config), request).Decide(facts);
+
+    public static OperationPlan Of(MembershipFacts facts, AddNodeRequest request) =>
+        new AddNodeOperation(Offline(facts.Config), facts.File, request).Decide(facts);
+
+    public static OperationPlan Of(MembershipFacts facts, SetNodeRequest request) =>
+        new SetNodeOperation(Offline(facts.Config), facts.File, request).Decide(facts);
+
+    public static OperationPlan Of(MembershipFacts facts, RemoveNodeRequest request) =>
+        new RemoveNodeOperation(Offline(facts.Config), facts.File, request).Decide(facts);
+
+    static ClusterScope Offline(ClusterView view, FailoverConfig options) =>
+        Offline(new ClusterConfig { Name = view.Cluster, Manager = view.Manager, Failover = options });
+
+    static ClusterScope Offline(ClusterConfig config) => new(null!, null!, config, TimeProvider.System);
+}
