@@ -35,7 +35,7 @@ public static class RepairChecks
         [
             .. Checks(view, request),
             decided.Method == RejoinMethod.Impossible
-                ? new("CanComeBack", CheckStatus.Failed, $"{request.Node} cannot come back behind {leader} by {request.Method}: {decided.Why}", "see whether another -Method helps; docs/operations.md has the copy by hand")
+                ? new("CanComeBack", CheckStatus.Failed, $"{request.Node} cannot come back behind {leader} by {request.Method}: {decided.Why}", "see whether another -Method helps; docs/failures.md says what a copy needs")
                 : new("CanComeBack", CheckStatus.Passed, $"{decided.Method}: {decided.Why}"),
             .. Limits(view, request.Node),
             .. Waiting(view, request.Node, decided.Method),
