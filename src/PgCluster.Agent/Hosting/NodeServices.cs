@@ -95,7 +95,9 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
     public async ValueTask DisposeAsync()
     {
         Peers.Dispose();
-        await (_pgcm?.DisposeAsync() ?? ValueTask.CompletedTask).ConfigureAwait(false);
-        await _server.DisposeAsync().ConfigureAwait(false);
+        foreach (var listener in Listeners)
+        {
+            await listener.DisposeAsync().ConfigureAwait(false);
+        }
     }
 }

@@ -8,7 +8,6 @@ using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Restart;
 using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
-using PgCluster.Engine.Switchover;
 
 namespace PgCluster.Engine.Topology;
 
