@@ -7,12 +7,12 @@ using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Election;
 using PgCluster.Engine.Events;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Maintenance;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Readiness;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Switchover;
 using PgCluster.Engine.Synchronous;
 using PgCluster.Engine.Topology;
@@ -353,7 +353,7 @@ public sealed partial class ClusterConnection : IAsyncDisposable
     public async Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken)
     {
         var site = await OwnSiteAsync("who has which role", cancellationToken).ConfigureAwait(false);
-        var leader = LeaderRecord.FromJson((await _store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value)
+        var leader = await _store.GetLeaderAsync(cancellationToken).ConfigureAwait(false)
             ?? throw new PgClusterException(Reason.NoPrimary, "nobody leads, and without a leader there is nobody whose standbys could be chosen");
         return await site.Peers.Node(leader.Node).AdjustRolesAsync(request, cancellationToken).ConfigureAwait(false);
     }

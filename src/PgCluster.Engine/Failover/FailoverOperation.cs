@@ -5,7 +5,7 @@ using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Switchover;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Failover;
@@ -138,7 +138,7 @@ public abstract class FailoverOperation(ClusterScope cluster, FailoverRequest re
         }
 
         // The plan pauses and re-points poolers exactly when they lead to this cluster.
-        var redirect = Redirect.FromJson((await Store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false))?.Value);
+        var redirect = await Store.GetRedirectAsync(cancellationToken).ConfigureAwait(false);
         if ((redirect is { LeadsAway: true }) != Plan.Checks.Any(c => c.Name == FailoverChecks.ClientsElsewhere))
         {
             throw new PgClusterException(Reason.PlanStale, $"the clients were led to {redirect?.ToString() ?? "the primary"} after the plan was made");

@@ -3,6 +3,7 @@ using PgCluster.Engine.Failover;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Roles;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Maintenance;
@@ -159,8 +160,7 @@ public sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspension
         while (true)
         {
             await RefuseInServiceAsync("another node had its role", cancellationToken).ConfigureAwait(false);
-            var entry = await Store.GetAsync(StoreKeys.Roles, cancellationToken).ConfigureAwait(false);
-            if (RoleRecord.FromJson(entry?.Value) is { } record && record.Of(request.Node) == MemberRole.Spare)
+            if (await Store.GetRolesAsync(cancellationToken).ConfigureAwait(false) is { } record && record.Of(request.Node) == MemberRole.Spare)
             {
                 return $"voters are {Those(record, MemberRole.Voter)}, stand-bys {Those(record, MemberRole.StandBy)}";
             }
@@ -191,8 +191,7 @@ public sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspension
         while (true)
         {
             await RefuseInServiceAsync("commits had stopped waiting for it", cancellationToken).ConfigureAwait(false);
-            var entry = await Store.GetAsync(StoreKeys.Synchronous, cancellationToken).ConfigureAwait(false);
-            var policy = SynchronousPolicyRecord.FromJson(entry?.Value);
+            var policy = await Store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false);
             if (policy is null || !policy.InForce.Any(Names))
             {
                 return policy is null or { Count: 0 }

@@ -3,6 +3,7 @@ using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 
@@ -68,13 +69,9 @@ public sealed class InitializeOperation(ClusterScope cluster, InitializeRequest 
         var nodes = Task.WhenAll(Config.Nodes.Select(n => SurveyAsync(n, cancellationToken)));
         await Task.WhenAll(health, nodes).ConfigureAwait(false);
         var facts = new InitializeFacts { Config = Config, Store = await health.ConfigureAwait(false), Nodes = await nodes.ConfigureAwait(false) };
-        return !facts.Store.HasQuorum ? facts : facts with
-        {
-            Identity = ClusterIdentity.FromJson((await Store.GetAsync(StoreKeys.Cluster, cancellationToken).ConfigureAwait(false))?.Value),
-            Leader = LeaderRecord.FromJson((await Store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value),
-            LastLeader = LastLeader.FromJson((await Store.GetAsync(StoreKeys.LastLeader, cancellationToken).ConfigureAwait(false))?.Value),
-            Suspended = await Store.GetAsync(StoreKeys.Suspended, cancellationToken).ConfigureAwait(false) is not null,
-        };
+        return facts.Store.HasQuorum && await ClusterState.ReadAsync(Store, Config, cancellationToken).ConfigureAwait(false) is var state
+            ? facts with { Identity = state.Cluster, Leader = state.Leader, LastLeader = state.LastLeader, Suspended = state.IsSuspended }
+            : facts;
     }
 
     private async Task<SurveyedNode> SurveyAsync(NodeConfig node, CancellationToken cancellationToken)
@@ -157,7 +154,7 @@ public sealed class InitializeOperation(ClusterScope cluster, InitializeRequest 
     private async Task<string> LeadAsync(CancellationToken cancellationToken)
     {
         var wanted = new PrimaryAddress(Primary.Host, Primary.Port).ToString();
-        while (LeaderRecord.FromJson((await Store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value)?.Node != Primary.Name
+        while ((await Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false))?.Node != Primary.Name
             || (await Store.GetAsync(Keys.Primary, cancellationToken).ConfigureAwait(false))?.Value != wanted)
         {
             await Task.Delay(Poll, Time, cancellationToken).ConfigureAwait(false);

@@ -1,8 +1,8 @@
 using System.Globalization;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Synchronous;
 using PgCluster.Engine.Topology;
@@ -73,7 +73,7 @@ public abstract class MembershipOperation(ClusterScope cluster, ClusterConfig fi
         _before = _written == 0 ? entry : _before;
         var commit = await Store.CommitAsync(
             [
-                entry is null ? new StoreCondition.Absent(_key) : new StoreCondition.ModRevisionIs(_key, entry.ModRevision),
+                StoreCondition.Unchanged(_key, entry),
                 new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision),
             ],
             record.Removed
@@ -86,7 +86,7 @@ public abstract class MembershipOperation(ClusterScope cluster, ClusterConfig fi
 
     protected async Task<string> UnwaitedAsync(CancellationToken cancellationToken)
     {
-        while (SynchronousPolicyRecord.FromJson((await Store.GetAsync(StoreKeys.Synchronous, cancellationToken).ConfigureAwait(false))?.Value) is { } policy
+        while (await Store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false) is { } policy
             && policy.InForce.Any(p => p.Standbys.Contains(name, StringComparer.OrdinalIgnoreCase)))
         {
             await Task.Delay(Poll, Time, cancellationToken).ConfigureAwait(false);
@@ -135,7 +135,7 @@ public abstract class MembershipOperation(ClusterScope cluster, ClusterConfig fi
         {
             try
             {
-                return missing(await ReportsAsync(cancellationToken).ConfigureAwait(false));
+                return missing(await Store.GetReportsAsync(cancellationToken).ConfigureAwait(false));
             }
             catch (PgClusterException e) when (IsSilence(e))
             {
@@ -152,18 +152,15 @@ public abstract class MembershipOperation(ClusterScope cluster, ClusterConfig fi
             return new MembershipFacts(file, Members.Unread, view, Initialized: false);
         }
 
-        var members = Members.ReadAsync(Store, cancellationToken);
-        var cluster = Store.GetAsync(StoreKeys.Cluster, cancellationToken);
-        var last = Store.GetAsync(StoreKeys.LastLeader, cancellationToken);
-        return new MembershipFacts(
-            file, await members.ConfigureAwait(false), view,
-            Initialized: await cluster.ConfigureAwait(false) is not null || await last.ConfigureAwait(false) is not null);
+        var members = await Members.ReadAsync(Store, cancellationToken).ConfigureAwait(false);
+        var state = await ClusterState.ReadAsync(Store, Config, cancellationToken).ConfigureAwait(false);
+        return new MembershipFacts(file, members, view, Initialized: (state[StoreKeys.Cluster] ?? state[StoreKeys.LastLeader]) is not null);
     }
 
     private async Task<string> AgentsAsync(string[] agents, TimeSpan budget, CancellationToken cancellationToken)
     {
         // An agent that is down reads the members when it starts.
-        var speaking = (await ReportsAsync(cancellationToken).ConfigureAwait(false)).Select(r => r.Name).Intersect(agents, StringComparer.Ordinal).ToArray();
+        var speaking = (await Store.GetReportsAsync(cancellationToken).ConfigureAwait(false)).Select(r => r.Name).Intersect(agents, StringComparer.Ordinal).ToArray();
         await UntilAsync(
             budget,
             reports => speaking.Except(reports.Where(r => r.MembersRevision >= _written).Select(r => r.Name), StringComparer.Ordinal).ToArray() is { Length: > 0 } missing
@@ -188,7 +185,4 @@ public abstract class MembershipOperation(ClusterScope cluster, ClusterConfig fi
     }
 
     private static bool IsSilence(PgClusterException e) => e.Reason is Reason.StoreUnavailable or Reason.NoQuorum;
-
-    private async Task<IReadOnlyList<NodeReport>> ReportsAsync(CancellationToken cancellationToken) =>
-        [.. (await Store.ListAsync(StoreKeys.Nodes, cancellationToken).ConfigureAwait(false)).Entries.Select(e => NodeReport.FromJson(e.Value)).OfType<NodeReport>()];
 }

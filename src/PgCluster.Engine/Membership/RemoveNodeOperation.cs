@@ -1,6 +1,6 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Membership;
 
@@ -34,7 +34,7 @@ public sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig file
 
     private async Task<string> LeaveAsync(CancellationToken cancellationToken)
     {
-        if ((await Store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false)) is { } leader && Leadership.LeaderRecord.FromJson(leader.Value)?.Node == request.Name)
+        if ((await Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false))?.Node == request.Name)
         {
             throw new PgClusterException(Reason.PlanStale, $"{request.Name} has taken the lead meanwhile") { Target = request.Name };
         }

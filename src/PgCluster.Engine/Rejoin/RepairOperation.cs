@@ -1,6 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Rejoin;
 
@@ -73,7 +73,7 @@ public sealed class RepairOperation(ClusterScope cluster, RepairRequest request)
                 : throw new PgClusterException(Reason.PlanStale, $"{Details.Upstream} is {primary.Role} and {primary.State} on timeline {primary.Timeline} now, the plan is for timeline {Details.UpstreamTimeline}") { Target = Details.Name };
         }
 
-        var leader = Leadership.LeaderRecord.FromJson((await Store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value);
+        var leader = await Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false);
         return leader?.Node == Details.Upstream && leader!.Timeline == Details.UpstreamTimeline
             ? string.Create(CultureInfo.InvariantCulture, $"{leader.Node} leads on timeline {leader.Timeline}")
             : throw new PgClusterException(Reason.PlanStale, $"{leader?.Node ?? "nobody"} leads now, the plan is for a standby of {Details.Upstream} on timeline {Details.UpstreamTimeline}") { Target = Details.Name };

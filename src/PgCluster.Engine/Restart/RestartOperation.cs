@@ -4,7 +4,7 @@ using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Switchover;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Restart;
@@ -92,7 +92,7 @@ public sealed class RestartOperation(ClusterScope cluster, RestartRequest reques
         using var budget = new CancellationTokenSource(Config.Etcd.Timeout, Time);
         try
         {
-            return (await ReadLeaderAsync(budget.Token).ConfigureAwait(false))?.Node;
+            return (await Store.GetLeaderAsync(budget.Token).ConfigureAwait(false))?.Node;
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
@@ -102,14 +102,14 @@ public sealed class RestartOperation(ClusterScope cluster, RestartRequest reques
 
     private async Task<string> RecheckAsync(string[] toPause, CancellationToken cancellationToken)
     {
-        _leader = await ReadLeaderAsync(cancellationToken).ConfigureAwait(false);
+        _leader = await Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false);
         if (_leader?.Node != Primary)
         {
             throw new PgClusterException(Reason.PlanStale, $"{_leader?.Node ?? "nobody"} leads now, the plan is for a cluster that {Primary} leads");
         }
 
         _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken).ConfigureAwait(false);
-        var redirect = Redirect.FromJson((await Store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false))?.Value);
+        var redirect = await Store.GetRedirectAsync(cancellationToken).ConfigureAwait(false);
         if (Plan.Node!.Split(',').Contains(Primary) && redirect is not { LeadsAway: true })
         {
             await _poolers.RefuseUnplannedAsync(toPause, Options, Time, cancellationToken).ConfigureAwait(false);
@@ -136,7 +136,7 @@ public sealed class RestartOperation(ClusterScope cluster, RestartRequest reques
 
     private async Task<string> ResumeAsync(string[] poolers, CancellationToken cancellationToken)
     {
-        var now = await ReadLeaderAsync(cancellationToken).ConfigureAwait(false);
+        var now = await Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false);
         if (now?.Term != _leader!.Term)
         {
             return $"left to {now?.Node ?? "whoever leads next"}: {Primary} does not lead any more";
@@ -180,7 +180,4 @@ public sealed class RestartOperation(ClusterScope cluster, RestartRequest reques
         Synchronous(await ServerOfAsync(Primary, cancellationToken).ConfigureAwait(false));
 
     private static int Synchronous(PostgresStatus primary) => primary.Standbys.Count(s => s.SyncState is SyncState.Sync or SyncState.Quorum);
-
-    private async Task<LeaderRecord?> ReadLeaderAsync(CancellationToken cancellationToken) =>
-        LeaderRecord.FromJson((await Store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value);
 }

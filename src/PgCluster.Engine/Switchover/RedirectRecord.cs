@@ -50,7 +50,5 @@ internal static class RedirectRecord
     }
 
     /// <summary>That the redirect is still as it was read.</summary>
-    public static StoreCondition Unchanged(StoreEntry? entry) => entry is null
-        ? new StoreCondition.Absent(StoreKeys.Redirect)
-        : new StoreCondition.ModRevisionIs(StoreKeys.Redirect, entry.ModRevision);
+    public static StoreCondition Unchanged(StoreEntry? entry) => StoreCondition.Unchanged(StoreKeys.Redirect, entry);
 }
