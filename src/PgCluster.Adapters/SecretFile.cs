@@ -4,7 +4,7 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Adapters;
 
 /// <summary>Secrets live in files, never in options, variables or arguments, where others could read them.</summary>
-public static class SecretFile
+internal static class SecretFile
 {
     /// <summary>Its lines; none where it cannot be read, as on a workstation that has the servers' configuration and not their secrets.</summary>
     internal static string[] ReadLinesOrNone(string file)

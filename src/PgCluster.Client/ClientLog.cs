@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 namespace PgCluster.Client;
 
 /// <summary>How much a line of a log matters.</summary>
-public enum ClientLogLevel
+internal enum ClientLogLevel
 {
     /// <summary>For those who look for a fault.</summary>
     Debug = 0,
@@ -18,7 +18,7 @@ public enum ClientLogLevel
 /// <summary>Takes the log of a connection, from any thread; must not wait and must not throw.</summary>
 /// <param name="level">How much it matters.</param>
 /// <param name="text">The line.</param>
-public delegate void ClientLog(ClientLogLevel level, string text);
+internal delegate void ClientLog(ClientLogLevel level, string text);
 
 /// <summary>Leads the log of the rooms below to a <see cref="ClientLog"/>: no package's type is in this room's surface.</summary>
 internal sealed class ClientLoggerFactory(ClientLog log) : ILoggerFactory

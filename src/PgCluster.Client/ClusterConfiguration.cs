@@ -4,7 +4,7 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Client;
 
 /// <summary>Reads and writes configurations for those who know no package: cmdlets and command line.</summary>
-public static class ClusterConfiguration
+internal static class ClusterConfiguration
 {
     /// <summary>Environment variable that names the configuration file when nobody else does.</summary>
     public const string FileVariable = "PGCLUSTER_CONFIG_FILE";

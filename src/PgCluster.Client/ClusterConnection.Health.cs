@@ -8,7 +8,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Client;
 
 // How well the nodes and the cluster are. Nothing here changes anything.
-public sealed partial class ClusterConnection
+internal sealed partial class ClusterConnection
 {
     /// <summary>
     /// Each node's health in three views: looked at now by this caller, agreed on by the observers, decided by an administrator. Waits until each observer has written

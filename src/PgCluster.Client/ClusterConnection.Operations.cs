@@ -10,7 +10,7 @@ using PgCluster.Engine.Restart;
 namespace PgCluster.Client;
 
 // Each request becomes an operation with its plan. Nothing changes before that is run.
-public sealed partial class ClusterConnection
+internal sealed partial class ClusterConnection
 {
     public async Task<IOperation> PrepareAsync(FailoverRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => FailoverOperation.For(

@@ -23,7 +23,7 @@ namespace PgCluster.Client;
 /// An open cluster: everything cmdlets and the command line do goes through here. Safe for any number of calls at a time. Errors are
 /// <see cref="PgClusterException"/>.
 /// </summary>
-public sealed partial class ClusterConnection : IAsyncDisposable
+internal sealed partial class ClusterConnection : IAsyncDisposable
 {
     /// <summary>A node that failed this often within that time is not read from.</summary>
     private const int ErrorThreshold = 3;
@@ -46,7 +46,6 @@ public sealed partial class ClusterConnection : IAsyncDisposable
         _errors = new CircuitBreaker(ErrorWindow, ErrorThreshold, time);
     }
 
-    /// <summary>The cluster's name.</summary>
     public string Name => _file.Name;
 
     /// <summary>The file it was opened from; null when none.</summary>
@@ -142,7 +141,6 @@ public sealed partial class ClusterConnection : IAsyncDisposable
     /// <param name="holder">user@host of who asks.</param>
     /// <param name="timeout">For the paused state; null for failover.pause_timeout.</param>
     /// <param name="expiry">When the keeper resumes by itself; null for failover.pause_expiry.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     public async Task<PauseLease> SuspendPoolerAsync(
         PoolerInfo pooler, string holder, TimeSpan? timeout, TimeSpan? expiry, CancellationToken cancellationToken)
     {
@@ -165,14 +163,12 @@ public sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>Resumes a pooler; true when it was paused.</summary>
     /// <param name="pooler">A row of <see cref="GetPoolersAsync"/>.</param>
     /// <param name="leaseId">Only if this lease holds it; null for whichever does.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     public Task<bool> ResumePoolerAsync(PoolerInfo pooler, string? leaseId, CancellationToken cancellationToken) =>
         _sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).ResumeAsync(leaseId, cancellationToken);
 
     /// <summary>What a restart of a pooler under its clients would find; changes nothing.</summary>
     /// <param name="pooler">A row of <see cref="GetPoolersAsync"/>.</param>
     /// <param name="mayDrop">Whether clients that PgBouncer does not hand over, those under TLS, may be dropped.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/> and others: it may not, and what to do instead.</exception>
     public Task<PoolerRestart> PlanPoolerRestartAsync(PoolerInfo pooler, bool mayDrop, CancellationToken cancellationToken) =>
         _sites.Last.Peers.Pooler(pooler.Name, pooler.Keeper).RestartAsync(mayDrop, planOnly: true, cancellationToken);
@@ -205,9 +201,7 @@ public sealed partial class ClusterConnection : IAsyncDisposable
         await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Daemons.StopAsync(daemon, drain, timeout, cancellationToken).ConfigureAwait(false);
 
     /// <summary>Puts a node back into service; what it was suspended for, or null when it was in service.</summary>
-    /// <param name="node">The node.</param>
     /// <param name="actor">user@host of who asks.</param>
-    /// <param name="cancellationToken">Ends the call.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, or why the store does not do it.</exception>
     public async Task<NodeSuspension?> ResumeNodeAsync(string node, string actor, CancellationToken cancellationToken) =>
         await NodeSuspensions.ResumeAsync((await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Scope, Named(node), actor, cancellationToken).ConfigureAwait(false);
@@ -232,7 +226,6 @@ public sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>The suspension that holds and that another one, or its end, would take the place of; null when none does.</summary>
     /// <param name="actor">user@host of who asks.</param>
     /// <param name="force">Whether it may be somebody else's.</param>
-    /// <param name="cancellationToken">Ends the call.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: it is somebody else's, and this is not forced.</exception>
     public async Task<ClusterSuspension?> FindSuspensionAsync(string actor, bool force, CancellationToken cancellationToken)
     {
@@ -243,10 +236,8 @@ public sealed partial class ClusterConnection : IAsyncDisposable
 
     /// <summary>Suspends the automatic failover: it ends by itself. Returns when the leader's guard is off, and its agent can be stopped.</summary>
     /// <param name="length">For how long: 1 s to 7 days.</param>
-    /// <param name="why">Why.</param>
     /// <param name="owner">user@host of who asks.</param>
     /// <param name="force">Whether it may take the place of somebody else's suspension.</param>
-    /// <param name="cancellationToken">Ends the call.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.InvalidArgument"/>; <see cref="Reason.LockHeld"/>: somebody else has suspended it; <see cref="Reason.StepTimeout"/>: it is suspended, and the leader has not heard of it; or why the store does
     /// not do it.
@@ -266,7 +257,6 @@ public sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>Ends a suspension early; null when there was none.</summary>
     /// <param name="actor">user@host of who asks.</param>
     /// <param name="force">Whether it may be somebody else's.</param>
-    /// <param name="cancellationToken">Ends the call.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: it is somebody else's, and this is not forced.</exception>
     public async Task<ClusterSuspension?> ResumeAsync(string actor, bool force, CancellationToken cancellationToken)
     {
@@ -324,7 +314,6 @@ public sealed partial class ClusterConnection : IAsyncDisposable
     /// restarts; what was missed shows as a gap.
     /// </summary>
     /// <param name="warn">Told, once each, when etcd or the servers cannot be asked from here; null for nobody.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     public async IAsyncEnumerable<PrimaryChange> WatchPrimaryAsync(Action<string>? warn, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         var site = _sites.Last;
@@ -366,7 +355,6 @@ public sealed partial class ClusterConnection : IAsyncDisposable
     /// <param name="condition">What for.</param>
     /// <param name="timeout">How long: 1 ms to 7 days.</param>
     /// <param name="looked">Told after each look what each node lacks; null for nobody.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.NodeNotReady"/>, saying of each node that is missing what it lacks; <see cref="Reason.NodeNotFound"/>; <see cref="Reason.InvalidArgument"/>.
     /// </exception>
@@ -404,7 +392,6 @@ public sealed partial class ClusterConnection : IAsyncDisposable
 
     /// <summary>The site, for what the agents do only where they hold the cluster together themselves.</summary>
     /// <param name="what">What that is, in words.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>: Pacemaker does.</exception>
     private async Task<ClusterSite> OwnSiteAsync(string what, CancellationToken cancellationToken) => _file.Manager == ClusterManager.Pacemaker
         ? throw new PgClusterException(Reason.NotSupportedHere, $"Pacemaker holds {_file.Name} together (cluster.manager), and {what} is its business: use its own tools for that") { Target = _file.Name }

@@ -80,11 +80,10 @@ internal sealed class ClusterSites : IAsyncDisposable
 
     private async Task<Members?> ReadAsync(CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(_file.Failover.HealthCheckTimeout, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(_file.Failover.HealthCheckTimeout, _time, cancellationToken);
         try
         {
-            return await Members.ReadAsync(_store, either.Token).ConfigureAwait(false);
+            return await Members.ReadAsync(_store, budget.Token).ConfigureAwait(false);
         }
         catch (PgClusterException)
         {

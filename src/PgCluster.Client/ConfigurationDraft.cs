@@ -6,9 +6,8 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Client;
 
 /// <summary>A configuration to be written: what every cluster has to say for itself. Addresses are name=host:port, name=host or just a host.</summary>
-public sealed record ConfigurationDraft
+internal sealed record ConfigurationDraft
 {
-    /// <summary>The cluster's name.</summary>
     public required string Name { get; init; }
 
     /// <summary>The PostgreSQL nodes.</summary>

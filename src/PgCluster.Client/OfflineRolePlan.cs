@@ -3,10 +3,9 @@ using PgCluster.Engine.Roles;
 namespace PgCluster.Client;
 
 /// <summary>Role plans on paper: members from wherever they come, and nobody is asked.</summary>
-public static class OfflineRolePlan
+internal static class OfflineRolePlan
 {
     /// <summary>Reads members from a JSON file.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="cancellationToken">Ends the reading.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: it cannot be read, or holds no members.</exception>
     public static async Task<IReadOnlyList<RoleMember>> ReadFileAsync(string path, CancellationToken cancellationToken)
@@ -26,7 +25,6 @@ public static class OfflineRolePlan
     }
 
     /// <summary>Reads members from JSON.</summary>
-    /// <param name="json">The text.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: it holds no members.</exception>
     public static IReadOnlyList<RoleMember> Read(string json) => RoleMemberReader.Read(json);
 
@@ -36,12 +34,8 @@ public static class OfflineRolePlan
     public static RoleMember Read(IEnumerable<KeyValuePair<string, object?>> fields) => RoleMemberReader.Read(fields);
 
     /// <summary>A node of a cluster as one look at it shows it.</summary>
-    /// <param name="node">The node.</param>
     public static RoleMember Read(ClusterNode node) => RoleMemberReader.Of(node);
 
-    /// <summary>The plan.</summary>
-    /// <param name="members">All members.</param>
-    /// <param name="request">What is asked for.</param>
     /// <param name="handover">The member that is to leave; null to balance the cluster.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.InvalidArgument"/>, <see cref="Reason.NoPrimary"/>, <see cref="Reason.SplitBrain"/>, <see cref="Reason.NodeNotFound"/>: these members make no cluster that could be planned for.

@@ -11,11 +11,9 @@ namespace PgCluster.Client;
 /// <summary>
 /// The published primary from etcd and the split brains from the servers themselves, as one stream. Neither waits for the other: the servers are asked also while etcd is away.
 /// </summary>
-/// <param name="store">The store.</param>
 /// <param name="probe">The way to the servers.</param>
 /// <param name="file">The cluster as its file has it; the members in the store are laid over it.</param>
 /// <param name="known">The cluster as it was known last, for as long as the store is silent.</param>
-/// <param name="time">The clock.</param>
 internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, ClusterConfig file, ClusterConfig known, TimeProvider time)
 {
     // Who reads slowly keeps etcd and the looks waiting, not this process's memory filling.
@@ -27,7 +25,6 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
 
     /// <summary>The published primary now, then everything that happens, until cancelled.</summary>
     /// <param name="warn">Told, once each, when etcd or the servers cannot be asked from here.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     public async IAsyncEnumerable<PrimaryChange> ReadAsync(Action<string> warn, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         var merged = Channel.CreateBounded<PrimaryChange>(new BoundedChannelOptions(Capacity) { SingleReader = true });

@@ -10,7 +10,7 @@ namespace PgCluster.Client;
 /// <summary>
 /// The two databases of a switchover: everything cmdlets and the command line do with them goes through here. Errors are <see cref="PgClusterException"/>.
 /// </summary>
-public sealed class SwitchoverClient : IAsyncDisposable
+internal sealed class SwitchoverClient : IAsyncDisposable
 {
     private readonly SwitchoverLimits _limits;
     private readonly TimeProvider _time;
@@ -57,7 +57,6 @@ public sealed class SwitchoverClient : IAsyncDisposable
     /// </exception>
     public async Task<SwitchoverStatus> DefineAsync(SwitchoverOptions options, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(options);
         var definition = new SwitchoverDefinition(Redact(options), SwitchoverEngine.Auto);
 
         // Only whether they are one is asked here: no subscription is tried.
@@ -219,7 +218,6 @@ public sealed class SwitchoverClient : IAsyncDisposable
 
     /// <summary>The message log, oldest first.</summary>
     /// <param name="after">Only rows behind this id.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     public async Task<IReadOnlyList<SwitchoverLogEntry>> ReadLogAsync(long after, CancellationToken cancellationToken)
     {
         await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
@@ -379,7 +377,7 @@ internal static class ShownUris
 }
 
 /// <summary>What was asked of a database move.</summary>
-public sealed record MoveRequest(bool Rollback = false, string Why = "", string Actor = "")
+internal sealed record MoveRequest(bool Rollback = false, string Why = "", string Actor = "")
 {
     /// <summary>What to move and how; null for what the source remembers.</summary>
     public SwitchoverOptions? Options { get; init; }

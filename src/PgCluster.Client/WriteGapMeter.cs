@@ -6,7 +6,7 @@ namespace PgCluster.Client;
 /// Writers on the clients' route while something else happens: afterwards it says how long nothing could be committed, what errors the clients saw,
 /// and whether every acknowledged commit is there exactly once.
 /// </summary>
-public sealed class WriteGapMeter : IAsyncDisposable
+internal sealed class WriteGapMeter : IAsyncDisposable
 {
     private readonly WriteLoad _load;
 

@@ -14,8 +14,6 @@ internal static class AgentProgram
     /// <param name="copy">
     /// Where it is copied to with all it needs when that user cannot read it: root's own files, a module below /root, say.
     /// </param>
-    /// <param name="time">The clock.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     internal static async Task<(string Program, string[] First)> PrepareAsync(
         string executable, OsAccount? account, string copy, TimeProvider time, CancellationToken cancellationToken)
     {

@@ -5,7 +5,6 @@ namespace PgCluster.Playground;
 /// <summary>What a member of etcd is started with.</summary>
 internal static class EtcdArguments
 {
-    /// <param name="members">All members.</param>
     /// <param name="member">The one to start.</param>
     /// <param name="dataDirectory">Its data directory.</param>
     /// <param name="token">Tells this cluster from every other.</param>

@@ -66,7 +66,6 @@ internal static class PlaygroundFiles
     /// <summary>PgBouncer's template: {{.Host}} and {{.Port}} are the primary's; after a switchover they and {{.Database}} are the other database's.</summary>
     /// <param name="state">The playground.</param>
     /// <param name="paths">Where the playground's files are.</param>
-    /// <param name="pooler">The pooler.</param>
     /// <param name="leaderTtl">leader.ttl: how long it takes until somebody else leads when a host is gone without a word.</param>
     internal static string PoolerTemplate(PlaygroundState state, PlaygroundPaths paths, PlaygroundState.Pooler pooler, TimeSpan leaderTtl) => Lines(
         "; Rendered from pgbouncer.ini.template: change that one.",

@@ -12,7 +12,7 @@ namespace PgCluster.Playground;
 /// Whole clusters on this machine, as ordinary processes on loopback: etcd, PostgreSQL with its agents, PgBouncer with its proxies. With
 /// Pacemaker the servers have hosts of their own. A playground survives whoever made it, and goes without a trace.
 /// </summary>
-public sealed class PlaygroundManager
+internal sealed class PlaygroundManager
 {
     private const string PoolerPrefix = "pgbouncer-";
     private const string AgentPrefix = "agent-";
@@ -56,7 +56,6 @@ public sealed class PlaygroundManager
     /// <see cref="Reason.AccessDenied"/>, or <see cref="Reason.PlaygroundFailed"/> with the end of the log of what failed.</exception>
     public async Task<PlaygroundInfo> CreateAsync(PlaygroundOptions options, IProgress<string>? progress, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(options);
         options.Validate();
         new PlaygroundPaths(Path.Combine(_home.Root, options.Name)).Validate();
         var programs = _findPrograms();
@@ -72,15 +71,14 @@ public sealed class PlaygroundManager
         using var ports = new LoopbackPorts();
         var state = await ReserveAsync(options, ports, cancellationToken).ConfigureAwait(false);
         using var run = new PlaygroundRun(state, _home, programs, _time);
-        using var deadline = new CancellationTokenSource(options.Budget, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
+        using var deadline = new TimeLimit(options.Budget, _time, cancellationToken);
         var steps = new Steps(progress);
         try
         {
             await (options.Manager == ClusterManager.Pacemaker
-                ? PacemakerPlayground.BringUpAsync(run, launcher, options, steps, either.Token)
-                : BringUpAsync(run, launcher, WithHandoff(run, options.Settings), steps, either.Token)).ConfigureAwait(false);
-            await run.SaveAsync(state => state with { Ready = true }, either.Token).ConfigureAwait(false);
+                ? PacemakerPlayground.BringUpAsync(run, launcher, options, steps, deadline.Token)
+                : BringUpAsync(run, launcher, WithHandoff(run, options.Settings), steps, deadline.Token)).ConfigureAwait(false);
+            await run.SaveAsync(state => state with { Ready = true }, deadline.Token).ConfigureAwait(false);
             return Describe(run.State);
         }
         catch (Exception e)
@@ -106,7 +104,6 @@ public sealed class PlaygroundManager
     }
 
     /// <summary>Every playground of this user, by name.</summary>
-    /// <param name="cancellationToken">Ends it.</param>
     public Task<IReadOnlyList<PlaygroundInfo>> ListAsync(CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -115,8 +112,6 @@ public sealed class PlaygroundManager
     }
 
     /// <summary>One playground and what of it runs now.</summary>
-    /// <param name="name">Its name.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundNotFound"/>, <see cref="Reason.PlaygroundFailed"/>.</exception>
     public Task<PlaygroundInfo> GetAsync(string name, CancellationToken cancellationToken)
     {
@@ -125,7 +120,6 @@ public sealed class PlaygroundManager
     }
 
     /// <summary>Ends every process of a playground, whatever state it is in, and deletes it.</summary>
-    /// <param name="name">Its name.</param>
     /// <param name="progress">Told what is being done.</param>
     /// <param name="cancellationToken">Ends it; what is left can be removed later.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundNotFound"/>, <see cref="Reason.PlaygroundFailed"/>.</exception>

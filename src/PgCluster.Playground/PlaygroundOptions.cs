@@ -3,7 +3,7 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Playground;
 
 /// <summary>What a new playground is to be.</summary>
-public sealed record PlaygroundOptions
+internal sealed record PlaygroundOptions
 {
     /// <summary>Its name, and its cluster's: a letter, then letters, digits, hyphens or underscores, at most 32 in all.</summary>
     public string Name { get; init; } = "playground";

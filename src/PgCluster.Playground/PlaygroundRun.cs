@@ -106,7 +106,6 @@ internal sealed class PlaygroundRun : IDisposable
 
     /// <summary>Asks again every few milliseconds until nothing is missing.</summary>
     /// <param name="findMissing">Says what is still missing; null when nothing is.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/> when a process ends meanwhile.</exception>
     internal async Task WaitAsync(Func<CancellationToken, Task<string?>> findMissing, CancellationToken cancellationToken)
     {

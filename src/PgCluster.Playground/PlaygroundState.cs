@@ -11,7 +11,6 @@ internal sealed record PlaygroundState
     /// <summary>Marks its processes, in their environment.</summary>
     public required string Id { get; init; }
 
-    /// <summary>Its name.</summary>
     public required string Name { get; init; }
 
     /// <summary>The boot its pids are of.</summary>

@@ -103,8 +103,7 @@ public sealed class SwitchoverDataSource : DbDataSource
 
     internal async Task<(NpgsqlConnection Connection, GateSide Side)> TakeAsync(CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(_options.Limits.GateTimeout, _options.TimeProvider);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, budget.Token);
+        using var budget = new TimeLimit(_options.Limits.GateTimeout, _options.TimeProvider, cancellationToken);
         try
         {
             var side = Volatile.Read(ref _inCharge);
@@ -112,7 +111,7 @@ public sealed class SwitchoverDataSource : DbDataSource
             // Three looks: the second may be at a database that was left again just then, which the third one finds out.
             for (var look = 0; look < 3; look++)
             {
-                if (await side.TryTakeAsync(either.Token).ConfigureAwait(false) is { } connection)
+                if (await side.TryTakeAsync(budget.Token).ConfigureAwait(false) is { } connection)
                 {
                     Remember(side, connection);
                     return (connection, side);

@@ -145,7 +145,6 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     public PgClusterException Denied(string detail, EtcdEndpoint endpoint) =>
         new(Reason.AccessDenied, $"etcd at {endpoint.Name} refused{UserForErrors}: {detail}.") { Target = endpoint.Name };
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         foreach (var endpoint in _endpoints)

@@ -84,7 +84,6 @@ internal sealed class EtcdEndpoint : IDisposable
     /// <summary>It has answered just now, whatever it was asked.</summary>
     public void Heard() => Volatile.Write(ref _aliveAt, _time.GetTimestamp());
 
-    /// <inheritdoc/>
     public void Dispose() => _channel.Dispose();
 
     private async Task<bool> ProbeAsync()

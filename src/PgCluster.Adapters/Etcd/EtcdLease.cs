@@ -33,16 +33,12 @@ internal sealed class EtcdLease : IStoreLease
         _pump = Task.Run(KeepAliveAsync);
     }
 
-    /// <inheritdoc/>
     public long Id { get; }
 
-    /// <inheritdoc/>
     public TimeSpan TimeToLive => _timeToLive;
 
-    /// <inheritdoc/>
     public long RenewedAt => Volatile.Read(ref _renewedAt);
 
-    /// <inheritdoc/>
     public CancellationToken Lost { get; }
 
     /// <summary>The id as etcd's tools print it.</summary>
@@ -74,10 +70,8 @@ internal sealed class EtcdLease : IStoreLease
         return lease;
     }
 
-    /// <inheritdoc/>
     public ValueTask DisposeAsync() => EndAsync(revoke: true);
 
-    /// <inheritdoc/>
     public ValueTask AbandonAsync() => EndAsync(revoke: false);
 
     private async ValueTask EndAsync(bool revoke)

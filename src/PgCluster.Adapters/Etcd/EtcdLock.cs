@@ -33,13 +33,10 @@ internal sealed class EtcdLock : IStoreLock
         _guard = Task.Run(GuardAsync);
     }
 
-    /// <inheritdoc/>
     public string Key { get; }
 
-    /// <inheritdoc/>
     public long CreateRevision { get; }
 
-    /// <inheritdoc/>
     public CancellationToken Lost { get; }
 
     /// <summary>Queues for the lock and returns when it is held.</summary>
@@ -98,7 +95,6 @@ internal sealed class EtcdLock : IStoreLock
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _disposed, 1) != 0)

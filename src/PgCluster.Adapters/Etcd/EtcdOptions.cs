@@ -3,7 +3,7 @@ using PgCluster.Adapters.Grpc;
 namespace PgCluster.Adapters.Etcd;
 
 /// <summary>Where etcd is and how to speak to it.</summary>
-public sealed class EtcdOptions
+internal sealed class EtcdOptions
 {
     /// <summary>Client URLs of the members (http or https), the preferred one first.</summary>
     public required IReadOnlyList<Uri> Endpoints { get; init; }

@@ -12,7 +12,7 @@ namespace PgCluster.Adapters.Etcd;
 /// The cluster's store in etcd 3.4 or later. Every read is linearizable, every write is guarded (<see cref="GuardedWriter"/>). Several members may be named:
 /// a call that one does not answer soon goes to the next.
 /// </summary>
-public sealed class EtcdStore : IClusterStore
+internal sealed class EtcdStore : IClusterStore
 {
     // Keys in one answer: a cluster's history has more than one message should carry.
     private const int Page = 250;
@@ -36,7 +36,6 @@ public sealed class EtcdStore : IClusterStore
         _writer = new GuardedWriter(Client, _ownLeases.ContainsKey);
     }
 
-    /// <inheritdoc/>
     public string? Author => Client.Options.Author;
 
     /// <summary>The calls below.</summary>
@@ -60,14 +59,12 @@ public sealed class EtcdStore : IClusterStore
         }
     }
 
-    /// <inheritdoc/>
     public async Task<StoreEntry?> GetAsync(string key, CancellationToken cancellationToken)
     {
         var response = await ReadAsync(new RangeRequest { Key = Client.Keys.ToWire(key) }, cancellationToken).ConfigureAwait(false);
         return response.Kvs.Count == 0 ? null : ToEntry(response.Kvs[0]);
     }
 
-    /// <inheritdoc/>
     public async Task<StoreRange> ListAsync(string prefix, CancellationToken cancellationToken)
     {
         var (next, end) = Client.Keys.ToRange(prefix);
@@ -88,7 +85,6 @@ public sealed class EtcdStore : IClusterStore
         }
     }
 
-    /// <inheritdoc/>
     public async Task<IReadOnlyList<string>> ListSurplusAsync(string prefix, int keep, CancellationToken cancellationToken)
     {
         var (first, end) = Client.Keys.ToRange(prefix);
@@ -96,7 +92,6 @@ public sealed class EtcdStore : IClusterStore
         return [.. response.Kvs.Take((int)Math.Clamp(response.Count - keep, 0, MostSurplus)).Select(kv => Client.Keys.FromWire(kv.Key))];
     }
 
-    /// <inheritdoc/>
     /// <exception cref="PgClusterException"><see cref="Reason.LockLost"/>: the lease has ended. Otherwise as the port says.</exception>
     public async Task<long> PutAsync(string key, string value, IStoreLease? lease, CancellationToken cancellationToken)
     {
@@ -104,14 +99,12 @@ public sealed class EtcdStore : IClusterStore
         return write.After?[key].ModRevision ?? write.Revision;
     }
 
-    /// <inheritdoc/>
     public async Task<bool> DeleteAsync(string key, CancellationToken cancellationToken)
     {
         var write = await WriteAsync([new StoreOperation.Delete(key)], [], keys => keys[key].Exists, cancellationToken).ConfigureAwait(false);
         return write.Written;
     }
 
-    /// <inheritdoc/>
     public async Task<StoreUpdate> CompareAndUpdateAsync(string key, string value, CancellationToken cancellationToken)
     {
         var write = await WriteAsync(
@@ -127,7 +120,6 @@ public sealed class EtcdStore : IClusterStore
         return new StoreUpdate(true, entry);
     }
 
-    /// <inheritdoc/>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.StoreUnavailable"/> also when the answer was lost and the keys do not tell whether the transaction was done: see
     /// <see cref="GuardedWriter"/>. <see cref="Reason.LockLost"/>: a lease has ended. <see cref="Reason.InvalidArgument"/>: no operation, or two on
@@ -145,11 +137,9 @@ public sealed class EtcdStore : IClusterStore
         return new StoreCommit(write.Written, write.Revision);
     }
 
-    /// <inheritdoc/>
     public async Task<IStoreLease> GrantLeaseAsync(TimeSpan timeToLive, CancellationToken cancellationToken) =>
         await GrantAsync(timeToLive, cancellationToken).ConfigureAwait(false);
 
-    /// <inheritdoc/>
     public async Task<IStoreWatch> WatchAsync(string key, bool isPrefix, long fromRevision, CancellationToken cancellationToken)
     {
         ObjectDisposedException.ThrowIf(_disposed != 0, this);
@@ -159,16 +149,13 @@ public sealed class EtcdStore : IClusterStore
         return watch;
     }
 
-    /// <inheritdoc/>
     public async Task<IStoreLock> AcquireLockAsync(
         string prefix, LockHolder holder, TimeSpan timeToLive, TimeSpan timeout, CancellationToken cancellationToken) =>
         await EtcdLock.AcquireAsync(this, prefix, holder, timeToLive, timeout, cancellationToken).ConfigureAwait(false);
 
-    /// <inheritdoc/>
     public async Task<StoreLockState?> GetLockAsync(string prefix, CancellationToken cancellationToken) =>
         ToOwner(await ReadAsync(OldestOf(prefix), cancellationToken).ConfigureAwait(false));
 
-    /// <inheritdoc/>
     public async Task<StoreSnapshot> GetSnapshotAsync(IReadOnlyList<string> keys, string prefix, string lockPrefix, CancellationToken cancellationToken)
     {
         var (first, end) = Client.Keys.ToRange(prefix);
@@ -177,7 +164,6 @@ public sealed class EtcdStore : IClusterStore
         return new StoreSnapshot([.. answers.Skip(1).SelectMany(answer => answer.Kvs).Select(ToEntry)], ToOwner(answers[0]));
     }
 
-    /// <inheritdoc/>
     public async Task<StoreHealth> GetHealthAsync(CancellationToken cancellationToken)
     {
         var quorum = AskQuorumAsync(cancellationToken);

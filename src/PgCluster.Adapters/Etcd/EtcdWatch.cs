@@ -89,7 +89,6 @@ internal sealed class EtcdWatch : IStoreWatch
         }
     }
 
-    /// <inheritdoc/>
     public async IAsyncEnumerable<StoreEvent> ReadAllAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
         await foreach (var batch in _buffer.Reader.ReadAllAsync(cancellationToken).ConfigureAwait(false))
@@ -106,7 +105,6 @@ internal sealed class EtcdWatch : IStoreWatch
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _disposed, 1) != 0)

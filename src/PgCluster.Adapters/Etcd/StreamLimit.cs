@@ -24,7 +24,6 @@ internal sealed class StreamLimit : IDisposable
     /// <summary>Ends the stream.</summary>
     public void End() => _own.Cancel();
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _any.Dispose();

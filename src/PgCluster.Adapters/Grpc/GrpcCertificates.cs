@@ -5,13 +5,12 @@ using System.Security.Cryptography.X509Certificates;
 namespace PgCluster.Adapters.Grpc;
 
 /// <summary>Reads the files of <see cref="GrpcTlsOptions"/> into what either end of a TLS connection needs.</summary>
-public static class GrpcCertificates
+internal static class GrpcCertificates
 {
     /// <summary>The options for connecting: the peer must chain to the CA and its certificate must name the host or address connected to.</summary>
     /// <exception cref="PgClusterException">InvalidConfiguration, with the file in Target: a file is missing or is not what it should be.</exception>
     public static SslClientAuthenticationOptions ForClient(GrpcTlsOptions tls)
     {
-        ArgumentNullException.ThrowIfNull(tls);
         return new SslClientAuthenticationOptions
         {
             CertificateChainPolicy = TrustOnly(tls.CaFile),
@@ -25,7 +24,6 @@ public static class GrpcCertificates
     /// <exception cref="PgClusterException">InvalidConfiguration, with the file in Target: a file is missing or is not what it should be.</exception>
     public static SslServerAuthenticationOptions ForServer(GrpcTlsOptions tls)
     {
-        ArgumentNullException.ThrowIfNull(tls);
         return new SslServerAuthenticationOptions
         {
             CertificateChainPolicy = TrustOnly(tls.CaFile),
@@ -99,4 +97,4 @@ public static class GrpcCertificates
 /// <param name="CaFile">The authorities a peer must chain to; no other authority of this machine counts.</param>
 /// <param name="CertFile">The certificate this end shows, followed by its intermediates; null on a client that shows none.</param>
 /// <param name="KeyFile">The certificate's private key, not encrypted; null exactly when <paramref name="CertFile"/> is.</param>
-public sealed record GrpcTlsOptions(string CaFile, string? CertFile, string? KeyFile);
+internal sealed record GrpcTlsOptions(string CaFile, string? CertFile, string? KeyFile);

@@ -65,19 +65,18 @@ internal static class GrpcConnection
     public static async Task<T> WithinAsync<T>(
         TimeSpan limit, TimeProvider time, Func<CallOptions, AsyncUnaryCall<T>> call, Metadata? headers, CancellationToken cancellationToken)
     {
-        using var over = new CancellationTokenSource(limit, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(over.Token, cancellationToken);
+        using var over = new TimeLimit(limit, time, cancellationToken);
         try
         {
             // The server is told too, by the clock that the channel reads.
             var deadline = TimeProvider.System.GetUtcNow().UtcDateTime + limit;
-            return await call(new CallOptions(headers, deadline, either.Token)).ConfigureAwait(false);
+            return await call(new CallOptions(headers, deadline, over.Token)).ConfigureAwait(false);
         }
         catch (RpcException) when (cancellationToken.IsCancellationRequested)
         {
             throw new OperationCanceledException(cancellationToken);
         }
-        catch (RpcException e) when (over.IsCancellationRequested)
+        catch (RpcException e) when (over.IsOver)
         {
             throw new RpcException(new Status(StatusCode.DeadlineExceeded, $"no answer within {limit.TotalSeconds:0.###} s", e));
         }

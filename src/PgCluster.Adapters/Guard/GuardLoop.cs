@@ -8,13 +8,12 @@ namespace PgCluster.Adapters.Guard;
 /// The guard: kills every process of a data directory once the deadline has passed that the agent keeps pushing back. It needs nothing of the agent, so a frozen or
 /// dead one stops it as little as a lost network does.
 /// </summary>
-public static class GuardLoop
+internal static class GuardLoop
 {
     // Bounds how late a deadline is seen that was brought forward, and how soon the guard of a data directory that was removed ends.
     private static readonly TimeSpan LongestSleep = TimeSpan.FromMilliseconds(200);
 
     /// <summary>Runs until its data directory is gone, or another guard has taken its place.</summary>
-    /// <param name="dataDirectory">The data directory.</param>
     /// <param name="log">Where it says what it did.</param>
     /// <param name="time">The clock of its sleeps.</param>
     public static async Task RunAsync(string dataDirectory, TextWriter log, TimeProvider time)

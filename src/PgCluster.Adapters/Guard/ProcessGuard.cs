@@ -7,7 +7,7 @@ using PgCluster.Engine.Leadership;
 namespace PgCluster.Adapters.Guard;
 
 /// <summary>The agent's side of its guard: starts it when it is not there, and writes the deadline it goes by.</summary>
-public sealed partial class ProcessGuard : ILeaderGuard, IDisposable
+internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
 {
     private static readonly TimeSpan StartBudget = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(5);
@@ -23,10 +23,8 @@ public sealed partial class ProcessGuard : ILeaderGuard, IDisposable
 
     /// <summary>Opens the guard of a data directory; starts nothing yet.</summary>
     /// <param name="command">The program and its first arguments, before the data directory: what runs <see cref="GuardLoop"/>.</param>
-    /// <param name="dataDirectory">The data directory.</param>
     /// <param name="logFile">Where the guard says what it did.</param>
     /// <param name="time">The clock of waits.</param>
-    /// <param name="logger">The log.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the file beside the data directory cannot be written.</exception>
     public ProcessGuard(IReadOnlyList<string> command, string dataDirectory, string logFile, TimeProvider time, ILogger<ProcessGuard> logger)
     {
@@ -65,10 +63,8 @@ public sealed partial class ProcessGuard : ILeaderGuard, IDisposable
         _file.WatchdogDevice = mode == WatchdogMode.Off ? "" : device;
     }
 
-    /// <inheritdoc/>
     public bool IsArmed => _file.Deadline > 0;
 
-    /// <inheritdoc/>
     public async Task EnsureAsync(CancellationToken cancellationToken)
     {
         if (!_file.Guard.IsRunning)
@@ -89,10 +85,8 @@ public sealed partial class ProcessGuard : ILeaderGuard, IDisposable
         }
     }
 
-    /// <inheritdoc/>
     public void Arm(TimeSpan fromNow) => _file.Deadline = BootClock.NowNanoseconds + Math.Max(1, (long)(fromNow.TotalSeconds * 1_000_000_000));
 
-    /// <inheritdoc/>
     public void Disarm() => _file.Deadline = 0;
 
     /// <summary>Lets go; the guard goes on.</summary>

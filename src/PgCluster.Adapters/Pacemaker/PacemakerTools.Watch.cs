@@ -5,7 +5,7 @@ using OsProcess = System.Diagnostics.Process;
 namespace PgCluster.Adapters.Pacemaker;
 
 /// <content>What Pacemaker tells of by itself.</content>
-public sealed partial class PacemakerTools
+internal sealed partial class PacemakerTools
 {
     // What the monitor gives its agent, among others: what became of an action.
     private const string Told = "CRM_notify_desc=";
@@ -13,7 +13,6 @@ public sealed partial class PacemakerTools
     // What setpriv ends with when there is no such program.
     private const int NotFound = 127;
 
-    /// <inheritdoc/>
     public async IAsyncEnumerable<string> WatchAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
         var told = Channel.CreateUnbounded<string>();

@@ -8,7 +8,7 @@ namespace PgCluster.Adapters.Pacemaker;
 /// <summary>
 /// Pacemaker through the tools that are installed beside it. What is asked goes to the tools as arguments, and no shell reads it. Whoever runs them has to be root or in Pacemaker's group, <c>haclient</c>.
 /// </summary>
-public sealed partial class PacemakerTools : IPacemaker
+internal sealed partial class PacemakerTools : IPacemaker
 {
     /// <summary>Name of the lock file, as the resource agent ocf:heartbeat:pgsql has it.</summary>
     internal const string LockFile = "PGSQL.lock";
@@ -26,14 +26,11 @@ public sealed partial class PacemakerTools : IPacemaker
     /// <param name="directory">Where the tools are; empty to look for them as a shell does.</param>
     public PacemakerTools(PacemakerConfig options, TimeProvider time, string directory = "") => (_options, _time, _directory) = (options, time, directory);
 
-    /// <inheritdoc/>
     public async Task<Cib> ReadAsync(CancellationToken cancellationToken) =>
         Cib.Parse(await QueryAsync("cibadmin", ["--query", "--local"], cancellationToken).ConfigureAwait(false));
 
-    /// <inheritdoc/>
     public async Task<string> GetAddressAsync(string nodeId, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(nodeId);
         var id = nodeId.TrimStart();
         if (id.Length == 0 || !id.All(char.IsAsciiDigit))
         {
@@ -46,18 +43,14 @@ public sealed partial class PacemakerTools : IPacemaker
             : throw new PgClusterException(Reason.PacemakerUnavailable, $"corosync knows no address of node {id}: name the node in [[nodes]], or see corosync-cfgtool -s");
     }
 
-    /// <inheritdoc/>
     public Task MoveAsync(string group, string node, TimeSpan lifetime, CancellationToken cancellationToken) => MoveAsync(
         ["--resource", group, "--node", node, "--lifetime", string.Create(CultureInfo.InvariantCulture, $"PT{Math.Ceiling(lifetime.TotalSeconds):0}S")], new Dictionary<string, string?>(), cancellationToken);
 
-    /// <inheritdoc/>
     public Task ClearAsync(string group, CancellationToken cancellationToken) => OrderAsync("crm_resource", ["--clear", "--resource", group], cancellationToken);
 
-    /// <inheritdoc/>
     public Task RefreshAsync(string resource, string node, CancellationToken cancellationToken) =>
         OrderAsync("crm_resource", ["--refresh", "--resource", resource, "--node", node], cancellationToken);
 
-    /// <inheritdoc/>
     public async Task<IReadOnlyList<string>> SimulateMoveAsync(string group, string node, CancellationToken cancellationToken)
     {
         // On a copy: with this variable the tools work on a file in the place of the cluster.
@@ -74,21 +67,16 @@ public sealed partial class PacemakerTools : IPacemaker
         }
     }
 
-    /// <inheritdoc/>
     public Task SetMaintenanceAsync(bool on, CancellationToken cancellationToken) =>
         OrderAsync("crm_attribute", ["--type", "crm_config", "--name", "maintenance-mode", .. on ? (string[])["--update", "true"] : ["--delete"]], cancellationToken);
 
-    /// <inheritdoc/>
     public Task SetStandbyAsync(string node, bool on, CancellationToken cancellationToken) =>
         OrderAsync("crm_attribute", ["--node", node, "--name", "standby", .. on ? (string[])["--update", "on"] : ["--delete"]], cancellationToken);
 
-    /// <inheritdoc/>
     public bool HasLockFile(string temporaryDirectory) => File.Exists(Path.Combine(temporaryDirectory, LockFile));
 
-    /// <inheritdoc/>
     public void MakeLockFile(string temporaryDirectory) => Change(temporaryDirectory, "made", path => DurableFile.Write(path, "", UnixFileMode.UserRead | UnixFileMode.UserWrite));
 
-    /// <inheritdoc/>
     public void RemoveLockFile(string temporaryDirectory) => Change(temporaryDirectory, "removed", File.Delete);
 
     private static void Change(string temporaryDirectory, string what, Action<string> change)

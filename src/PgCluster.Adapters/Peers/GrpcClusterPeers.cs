@@ -14,18 +14,15 @@ using PgCluster.Protos.V1;
 namespace PgCluster.Adapters.Peers;
 
 /// <summary>Reaches agents and keepers over gRPC; one peer an address, kept until it is disposed.</summary>
-public sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) : IClusterPeers, IDisposable
+internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) : IClusterPeers, IDisposable
 {
     private readonly GrpcTlsOptions? _tls = config.Tls.Enabled ? new GrpcTlsOptions(config.Tls.CaFile, config.Tls.CertFile, config.Tls.KeyFile) : null;
     private readonly ConcurrentDictionary<string, Lazy<Peer>> _peers = new(StringComparer.Ordinal);
 
-    /// <inheritdoc/>
     public INodeAgent Node(string name) => new GrpcNodeAgent(name, new NodeAgent.NodeAgentClient(Agent(name)));
 
-    /// <inheritdoc/>
     public IPacemakerAgent Pacemaker(string name) => new GrpcPacemakerAgent(new PacemakerAgent.PacemakerAgentClient(Agent(name)));
 
-    /// <inheritdoc/>
     public IPoolerAgent Pooler(string name, string keeper)
     {
         var (peer, who) = (At(keeper), $"the keeper of pooler {name}");
@@ -37,7 +34,6 @@ public sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) : 
         return new GrpcPoolerAgent(name, new PoolerKeeper.PoolerKeeperClient(peer.Ours(who, Reason.PoolerUnreachable)), pgcm);
     }
 
-    /// <inheritdoc/>
     public IDaemonControl Daemons(string keeper)
     {
         var who = config.Nodes.FirstOrDefault(n => n.Agent.ToString() == keeper) is { } node
@@ -46,20 +42,18 @@ public sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) : 
         return new GrpcDaemonControl(new DaemonKeeper.DaemonKeeperClient(At(keeper).Ours(who, Reason.AgentUnreachable)));
     }
 
-    /// <inheritdoc/>
     public async Task<bool> PostgresAnswersAsync(string host, int port, CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(config.Postgres.ConnectTimeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(config.Postgres.ConnectTimeout, time, cancellationToken);
         using var client = new TcpClient();
         try
         {
-            await client.ConnectAsync(host, port, linked.Token).ConfigureAwait(false);
+            await client.ConnectAsync(host, port, budget.Token).ConfigureAwait(false);
 
             // An SSLRequest: every PostgreSQL answers it with one byte before any login, also one that is starting up.
             var stream = client.GetStream();
-            await stream.WriteAsync(new byte[] { 0, 0, 0, 8, 0x04, 0xD2, 0x16, 0x2F }, linked.Token).ConfigureAwait(false);
-            return await stream.ReadAsync(new byte[1], linked.Token).ConfigureAwait(false) == 1;
+            await stream.WriteAsync(new byte[] { 0, 0, 0, 8, 0x04, 0xD2, 0x16, 0x2F }, budget.Token).ConfigureAwait(false);
+            return await stream.ReadAsync(new byte[1], budget.Token).ConfigureAwait(false) == 1;
         }
         catch (Exception e) when (e is SocketException or IOException or OperationCanceledException)
         {

@@ -4,7 +4,6 @@ using PgCluster.Protos.V1;
 namespace PgCluster.Adapters.Peers;
 
 /// <summary>A pooler's keeper over gRPC; where that is pgsql-cluster-manager's agent, by its service.</summary>
-/// <param name="pooler">The pooler's name.</param>
 /// <param name="keeper">The way to its keeper.</param>
 /// <param name="pgcm">The same as pgsql-cluster-manager's agent has it; null for a pooler that no such agent can keep.</param>
 internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperClient keeper, PgcmPoolerAgent? pgcm) : IPoolerAgent

@@ -14,7 +14,6 @@ namespace PgCluster.Adapters.Peers;
 /// <param name="address">host:port of ours.</param>
 /// <param name="pgcm">Where pgsql-cluster-manager's service is; null for nowhere.</param>
 /// <param name="options">How ours are connected to.</param>
-/// <param name="time">The clock.</param>
 internal sealed class Peer(string address, HostPort? pgcm, GrpcConnectionOptions options, TimeProvider time) : IDisposable
 {
     private readonly TimeSpan _budget = options.ConnectTimeout;

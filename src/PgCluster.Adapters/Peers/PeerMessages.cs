@@ -5,12 +5,11 @@ using Wire = PgCluster.Protos.V1;
 namespace PgCluster.Adapters.Peers;
 
 /// <summary>Turns records into messages of the wire and back.</summary>
-public static class PeerMessages
+internal static class PeerMessages
 {
     /// <summary>A promotion as it travels.</summary>
     public static Wire.PromoteResponse ToWire(Promotion promotion)
     {
-        ArgumentNullException.ThrowIfNull(promotion);
         return new Wire.PromoteResponse
         {
             Timeline = promotion.Timeline,
@@ -22,11 +21,8 @@ public static class PeerMessages
     }
 
     /// <summary>A promotion as it arrives.</summary>
-    public static Promotion FromWire(Wire.PromoteResponse promotion)
-    {
-        ArgumentNullException.ThrowIfNull(promotion);
-        return new Promotion(promotion.Timeline, promotion.Address, promotion.Revision, promotion.PromotedMs, promotion.PublishedMs);
-    }
+    public static Promotion FromWire(Wire.PromoteResponse promotion) =>
+        new Promotion(promotion.Timeline, promotion.Address, promotion.Revision, promotion.PromotedMs, promotion.PublishedMs);
 
     /// <summary>To the wire.</summary>
     public static Wire.Operation ToWire(OperationToken token) =>

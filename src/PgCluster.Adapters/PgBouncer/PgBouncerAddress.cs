@@ -7,7 +7,7 @@ namespace PgCluster.Adapters.PgBouncer;
 /// <summary>Where a PgBouncer listens.</summary>
 /// <param name="Host">Host name or address; an absolute path is the directory of its Unix socket.</param>
 /// <param name="Port">Its listen_port: also part of the socket's name.</param>
-public sealed record PgBouncerAddress(string Host, int Port)
+internal sealed record PgBouncerAddress(string Host, int Port)
 {
     /// <summary>PEM file with the CA that has to vouch for it over TCP; empty to take whoever answers.</summary>
     public string CaFile { get; init; } = "";
@@ -15,7 +15,6 @@ public sealed record PgBouncerAddress(string Host, int Port)
     /// <summary>True when <see cref="Host"/> is a directory.</summary>
     public bool IsSocket => Host.StartsWith('/');
 
-    /// <inheritdoc/>
     public override string ToString() =>
         IsSocket ? SocketPath : string.Create(CultureInfo.InvariantCulture, $"{Host}:{Port}");
 

@@ -4,7 +4,7 @@ using PgCluster.Engine.Pooling;
 namespace PgCluster.Adapters.PgBouncer;
 
 /// <content>What a PgBouncer is doing, and whether it is about to end.</content>
-public sealed partial class PgBouncerConsole
+internal sealed partial class PgBouncerConsole
 {
     // In the first seconds of every minute.
     private static readonly TimeSpan LetGo = TimeSpan.FromSeconds(2);
@@ -14,7 +14,6 @@ public sealed partial class PgBouncerConsole
     private bool _wasLetGo;
     private bool _isEnding;
 
-    /// <inheritdoc/>
     public async Task<PoolerSight> LookAsync(CancellationToken cancellationToken)
     {
         try

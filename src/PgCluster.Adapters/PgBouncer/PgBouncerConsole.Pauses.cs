@@ -11,7 +11,7 @@ namespace PgCluster.Adapters.PgBouncer;
 /// connection is released. The order is not free: under a global pause PgBouncer refuses to pause a database.
 /// </para>
 /// </content>
-public sealed partial class PgBouncerConsole
+internal sealed partial class PgBouncerConsole
 {
     private static readonly TimeSpan LiftBudget = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan LiftRetry = TimeSpan.FromMilliseconds(20);
@@ -24,7 +24,6 @@ public sealed partial class PgBouncerConsole
     private CancellationTokenSource? _pauseInFlight;
     private bool _isPausedByUs;
 
-    /// <inheritdoc/>
     public async Task PreparePauseAsync(CancellationToken cancellationToken)
     {
         if (IsToLetGo || !await _pauseGate.WaitAsync(TimeSpan.Zero, cancellationToken).ConfigureAwait(false))
@@ -58,7 +57,6 @@ public sealed partial class PgBouncerConsole
         }
     }
 
-    /// <inheritdoc/>
     public async Task PauseAsync(CancellationToken cancellationToken)
     {
         try
@@ -134,10 +132,8 @@ public sealed partial class PgBouncerConsole
         }
     }
 
-    /// <inheritdoc/>
     public Task ResumeAsync(CancellationToken cancellationToken) => EndAsync(ofOthers: true, cancellationToken);
 
-    /// <inheritdoc/>
     public Task EndPauseAsync(CancellationToken cancellationToken) => EndAsync(ofOthers: false, cancellationToken);
 
     private async Task EndAsync(bool ofOthers, CancellationToken cancellationToken)

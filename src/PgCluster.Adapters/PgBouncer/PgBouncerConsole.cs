@@ -10,7 +10,7 @@ namespace PgCluster.Adapters.PgBouncer;
 /// A token that ends during any other call than a pause throws <see cref="OperationCanceledException"/>.
 /// </para>
 /// </summary>
-public sealed partial class PgBouncerConsole : IPoolerConsole
+internal sealed partial class PgBouncerConsole : IPoolerConsole
 {
     private readonly PgBouncerAddress _address;
     private readonly string _user;
@@ -29,7 +29,6 @@ public sealed partial class PgBouncerConsole : IPoolerConsole
     /// <param name="timeProvider">Clock of waits and budgets.</param>
     public PgBouncerConsole(PgBouncerAddress address, string user, string password, TimeProvider timeProvider)
     {
-        ArgumentNullException.ThrowIfNull(address);
         ArgumentException.ThrowIfNullOrEmpty(user);
         _address = address;
         _user = user;
@@ -38,7 +37,6 @@ public sealed partial class PgBouncerConsole : IPoolerConsole
         _minute = timeProvider.CreateTimer(_ => OnMinute(), null, UntilNextMinute(), Timeout.InfiniteTimeSpan);
     }
 
-    /// <inheritdoc/>
     public async Task<string?> ReloadAsync(CancellationToken cancellationToken) => await UseAsync(
         "RELOAD",
         static async (console, token) =>
@@ -54,19 +52,15 @@ public sealed partial class PgBouncerConsole : IPoolerConsole
         },
         cancellationToken).ConfigureAwait(false);
 
-    /// <inheritdoc/>
     public async Task<IReadOnlyList<PoolerDatabase>> ShowDatabasesAsync(CancellationToken cancellationToken) =>
         await AskAsync("SHOW DATABASES", static (result, _) => ConsoleRows.Databases(result), cancellationToken).ConfigureAwait(false);
 
-    /// <inheritdoc/>
     public async Task<PoolerSetup> ShowConfigAsync(CancellationToken cancellationToken) =>
         await AskAsync("SHOW CONFIG", static (result, connection) => new PoolerSetup(connection.Version, ConsoleRows.Settings(result)), cancellationToken).ConfigureAwait(false);
 
-    /// <inheritdoc/>
     public async Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken) =>
         await AskAsync("SHOW SERVERS", static (result, _) => ConsoleRows.Servers(result), cancellationToken).ConfigureAwait(false);
 
-    /// <inheritdoc/>
     public async Task<IReadOnlyList<PoolerServer>> KillClientsAsync(IReadOnlyList<PoolerServer> servers, CancellationToken cancellationToken) => await UseAsync(
         "KILL_CLIENT",
         async (console, token) =>
@@ -87,7 +81,6 @@ public sealed partial class PgBouncerConsole : IPoolerConsole
         },
         cancellationToken).ConfigureAwait(false);
 
-    /// <inheritdoc/>
     public async Task KillAsync(IReadOnlyCollection<string> databases, CancellationToken cancellationToken)
     {
         lock (_sync)
@@ -120,11 +113,9 @@ public sealed partial class PgBouncerConsole : IPoolerConsole
         }
     }
 
-    /// <inheritdoc/>
     public async Task DisableAsync(string? database, CancellationToken cancellationToken) =>
         await OnDatabasesAsync("DISABLE", database, cancellationToken).ConfigureAwait(false);
 
-    /// <inheritdoc/>
     public async Task EnableAsync(string? database, CancellationToken cancellationToken) =>
         await OnDatabasesAsync("ENABLE", database, cancellationToken).ConfigureAwait(false);
 

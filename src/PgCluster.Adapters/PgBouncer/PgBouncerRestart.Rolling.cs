@@ -8,7 +8,7 @@ namespace PgCluster.Adapters.PgBouncer;
 /// The restart of a PgBouncer that has no -R: it leaves new clients to the other processes on its port, ends when its own have left, and is started again. PgBouncer cannot call that off,
 /// so it goes on when the caller has stopped waiting.
 /// </content>
-public sealed partial class PgBouncerRestart
+internal sealed partial class PgBouncerRestart
 {
     private static readonly TimeSpan DrainInterval = TimeSpan.FromMilliseconds(100);
 

@@ -14,13 +14,11 @@ namespace PgCluster.Adapters.PgBouncer;
 /// has ended everything can be taken back: the new one is ended, and the old one let go on, before PgBouncer drops anybody.
 /// </para>
 /// </summary>
-/// <param name="cluster">The cluster's name.</param>
-/// <param name="pooler">The pooler's name.</param>
 /// <param name="address">Its console.</param>
 /// <param name="user">A user of its admin_users.</param>
 /// <param name="password">The user's password; may be empty.</param>
 /// <param name="time">Clock of waits and budgets.</param>
-public sealed partial class PgBouncerRestart(string cluster, string pooler, PgBouncerAddress address, string user, string password, TimeProvider time)
+internal sealed partial class PgBouncerRestart(string cluster, string pooler, PgBouncerAddress address, string user, string password, TimeProvider time)
 {
     /// <summary>Marks the new process, in its environment.</summary>
     internal const string Marker = "PGCLUSTER_SUCCESSOR";
@@ -36,7 +34,6 @@ public sealed partial class PgBouncerRestart(string cluster, string pooler, PgBo
 
     /// <summary>What would be restarted, and what would become of its clients. Changes nothing.</summary>
     /// <param name="mayDrop">Whether clients that cannot be handed over may be dropped.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PgClusterException">
     /// It cannot be restarted like that: <see cref="Reason.PreflightFailed"/>, <see cref="Reason.AccessDenied"/>, <see cref="Reason.MissingProgram"/>, <see cref="Reason.NotSupportedHere"/>;
     /// <see cref="Reason.PoolerUnreachable"/>.

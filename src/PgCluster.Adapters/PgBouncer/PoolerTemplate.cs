@@ -10,7 +10,7 @@ namespace PgCluster.Adapters.PgBouncer;
 /// PgBouncer's configuration file as made from a template, with the variables <c>{{.Host}}</c>, <c>{{.Port}}</c> and <c>{{.Database}}</c>. The
 /// file is replaced in one step, so that a PgBouncer that reads it at any moment reads all of the old or all of the new one.
 /// </summary>
-public sealed class PoolerTemplate : IPoolerConfig
+internal sealed class PoolerTemplate : IPoolerConfig
 {
     private const string RequiredSetting = "ignore_startup_parameters";
     private const string RequiredParameter = "extra_float_digits";
@@ -39,7 +39,6 @@ public sealed class PoolerTemplate : IPoolerConfig
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the template or a value cannot be used.</exception>
     public async Task<string> RenderAsync(PoolerTarget target, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(target);
         string template;
         try
         {
@@ -61,7 +60,6 @@ public sealed class PoolerTemplate : IPoolerConfig
         return text;
     }
 
-    /// <inheritdoc/>
     public async Task WriteAsync(PoolerTarget target, CancellationToken cancellationToken)
     {
         var text = await RenderAsync(target, cancellationToken).ConfigureAwait(false);
@@ -87,10 +85,8 @@ public sealed class PoolerTemplate : IPoolerConfig
         }
     }
 
-    /// <inheritdoc/>
     public async Task<string?> ObjectionAsync(Redirect redirect, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(redirect);
         var there = new PrimaryAddress(redirect.Host, redirect.Port);
         Task<string> With(string database) => RenderAsync(new PoolerTarget(there, database), cancellationToken);
         try
@@ -112,10 +108,8 @@ public sealed class PoolerTemplate : IPoolerConfig
         }
     }
 
-    /// <inheritdoc/>
     public async Task<string?> MistakeAsync(IReadOnlyCollection<PrimaryAddress> primaries, PoolerSetup? running, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(primaries);
         try
         {
             foreach (var primary in primaries)

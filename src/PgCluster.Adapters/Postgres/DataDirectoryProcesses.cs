@@ -3,7 +3,7 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Which processes work on a data directory. The proof is their working directory: every process of PostgreSQL stays in its data directory.</summary>
-public static class DataDirectoryProcesses
+internal static class DataDirectoryProcesses
 {
     private static readonly TimeSpan KillPoll = TimeSpan.FromMilliseconds(1);
 

@@ -1,7 +1,7 @@
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>Where the PostgreSQL of this machine is and how it is talked to.</summary>
-public sealed record LocalPostgresOptions
+internal sealed record LocalPostgresOptions
 {
     /// <summary>The node's name: its application_name as a standby, and so its name in synchronous_standby_names.</summary>
     public required string NodeName { get; init; }
@@ -53,7 +53,6 @@ public sealed record LocalPostgresOptions
     /// <summary>How long a start waits for a dead predecessor to be reaped, or its last backends to end; and a promotion for sessions that were told to end.</summary>
     public TimeSpan LeftoverTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <inheritdoc/>
     /// <remarks>Without the password.</remarks>
     public override string ToString() => $"{NodeName} at {Host}:{Port}, {DataDirectory}";
 }

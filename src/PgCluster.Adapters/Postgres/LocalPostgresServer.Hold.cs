@@ -1,14 +1,13 @@
 namespace PgCluster.Adapters.Postgres;
 
 /// <content>What keeps connections from being refused in the moment after the postmaster's death.</content>
-public sealed partial class LocalPostgresServer
+internal sealed partial class LocalPostgresServer
 {
     // A start lets go under it: what is taken meanwhile is of a postmaster that runs, and so not in the way of a new one.
     private readonly Lock _holding = new();
     private ListenerHold? _hold;
     private bool _saidNotHeld;
 
-    /// <inheritdoc/>
     public IDisposable HoldListeners()
     {
         lock (_holding)

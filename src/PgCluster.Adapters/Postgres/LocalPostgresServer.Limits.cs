@@ -4,7 +4,7 @@ using PgCluster.Engine.Restart;
 namespace PgCluster.Adapters.Postgres;
 
 /// <content>A standby that has less of a setting than its primary does not start: the agent raises it.</content>
-public sealed partial class LocalPostgresServer
+internal sealed partial class LocalPostgresServer
 {
     private string[] ConfigArguments => PackagedServer.Arguments(PostgresBinaries.ReadMajor(_options.DataDirectory), FindConfigFile());
 

@@ -5,16 +5,14 @@ using PgCluster.Engine.Membership;
 namespace PgCluster.Adapters.Postgres;
 
 /// <content>The first server of a new cluster.</content>
-public sealed partial class LocalPostgresServer
+internal sealed partial class LocalPostgresServer
 {
     private static readonly TimeSpan VersionTimeout = TimeSpan.FromSeconds(10);
 
     private string ReplicationRole => _options.ReplicationUser.Length > 0 ? _options.ReplicationUser : _options.User;
 
-    /// <inheritdoc/>
     public async Task<string> MakeNewAsync(NewServerOrder order, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(order);
         var began = _time.GetTimestamp();
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
@@ -42,7 +40,6 @@ public sealed partial class LocalPostgresServer
         }
     }
 
-    /// <inheritdoc/>
     public async Task PlaceNewAsync(string operation, CancellationToken cancellationToken)
     {
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -67,7 +64,6 @@ public sealed partial class LocalPostgresServer
         }
     }
 
-    /// <inheritdoc/>
     public async Task<bool> DiscardNewAsync(string operation, CancellationToken cancellationToken)
     {
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);

@@ -8,7 +8,7 @@ using PgCluster.Engine.Rejoin;
 namespace PgCluster.Adapters.Postgres;
 
 /// <content>What a node needs to come back as a standby, and to be taken off its upstream.</content>
-public sealed partial class LocalPostgresServer
+internal sealed partial class LocalPostgresServer
 {
     /// <summary>primary_conninfo of a standby while it is detached.</summary>
     internal const string DetachedConnectionFile = "pgcluster.primary_conninfo";
@@ -18,7 +18,6 @@ public sealed partial class LocalPostgresServer
 
     private (ProcessIdentity Postmaster, long At, string? Text) _copyObstacle;
 
-    /// <inheritdoc/>
     public async Task<DetachedStandby> DetachFromUpstreamAsync(TimeSpan replayBudget, CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
@@ -68,7 +67,6 @@ public sealed partial class LocalPostgresServer
         }
     }
 
-    /// <inheritdoc/>
     public async Task KillAsync(CancellationToken cancellationToken)
     {
         if (FindPostmaster() is not null)
@@ -86,11 +84,8 @@ public sealed partial class LocalPostgresServer
         _sql.Forget();
     }
 
-    /// <inheritdoc/>
     public async Task<RejoinSituation> InspectAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(upstream);
-
         // In this order: what streams on meanwhile is not taken for ahead of its upstream.
         var node = await InspectNodeAsync(cancellationToken).ConfigureAwait(false);
         var link = await LinkAsync(upstream, cancellationToken).ConfigureAwait(false);
@@ -106,18 +101,14 @@ public sealed partial class LocalPostgresServer
         }).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task<long> GetCopySizeAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(upstream);
         var link = await LinkAsync(upstream, cancellationToken).ConfigureAwait(false);
         return await ReachAsync(upstream, () => link.ReadSizeAsync(cancellationToken)).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task<RejoinResult> RewindAsync(UpstreamAddress upstream, bool keepCopy, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(upstream);
         var began = _time.GetTimestamp();
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
@@ -140,10 +131,8 @@ public sealed partial class LocalPostgresServer
         }
     }
 
-    /// <inheritdoc/>
     public async Task<RejoinResult> CloneAsync(UpstreamAddress upstream, bool keepOld, Func<CancellationToken, Task>? start, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(upstream);
         var began = _time.GetTimestamp();
         string? kept;
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -185,7 +174,6 @@ public sealed partial class LocalPostgresServer
         return new RejoinResult(true, kept);
     }
 
-    /// <inheritdoc/>
     public async Task CleanUpAfterRejoinAsync(CancellationToken cancellationToken)
     {
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);

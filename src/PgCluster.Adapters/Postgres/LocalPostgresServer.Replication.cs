@@ -6,9 +6,8 @@ using PgCluster.Engine.Nodes;
 namespace PgCluster.Adapters.Postgres;
 
 /// <content>Primary or standby: promotion, the upstream, replay, and the settings in postgresql.auto.conf that go with them.</content>
-public sealed partial class LocalPostgresServer
+internal sealed partial class LocalPostgresServer
 {
-    /// <inheritdoc/>
     public async Task<int> PromoteAsync(CancellationToken cancellationToken)
     {
         const string IsStandby = "SELECT pg_is_in_recovery()";
@@ -86,7 +85,6 @@ public sealed partial class LocalPostgresServer
             $"cannot be promoted: its replay has waited at {stuck.Replayed} for {_options.LeftoverTimeout.TotalSeconds:0.###} s for sessions that do not end"));
     }
 
-    /// <inheritdoc/>
     public async Task FollowAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         await PrepareStandbyAsync(upstream, cancellationToken).ConfigureAwait(false);
@@ -95,10 +93,8 @@ public sealed partial class LocalPostgresServer
 
     /// <summary><see cref="FollowAsync"/> without the start of a server that does not run.</summary>
     /// <param name="upstream">Where it is to stream from.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     public async Task PrepareStandbyAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(upstream);
         var inForce = await ConnectionInForceAsync(cancellationToken).ConfigureAwait(false);
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
@@ -139,7 +135,6 @@ public sealed partial class LocalPostgresServer
         }
     }
 
-    /// <inheritdoc/>
     public async Task MakePrimaryAsync(CancellationToken cancellationToken)
     {
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -166,7 +161,6 @@ public sealed partial class LocalPostgresServer
         }
     }
 
-    /// <inheritdoc/>
     public async Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken)
     {
         try
@@ -199,11 +193,9 @@ public sealed partial class LocalPostgresServer
         }
     }
 
-    /// <inheritdoc/>
     public async Task SetSynchronousStandbysAsync(string value, CancellationToken cancellationToken)
     {
         const string Setting = "synchronous_standby_names";
-        ArgumentNullException.ThrowIfNull(value);
         var isRunning = await WriteAsync(reload: true).ConfigureAwait(false);
         PostgresLog.SynchronousStandbys(_logger, _options.NodeName, value);
 

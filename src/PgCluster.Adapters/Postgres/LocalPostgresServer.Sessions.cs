@@ -4,21 +4,17 @@ using System.Text.Json;
 namespace PgCluster.Adapters.Postgres;
 
 /// <content>The sessions of clients.</content>
-public sealed partial class LocalPostgresServer
+internal sealed partial class LocalPostgresServer
 {
-    /// <inheritdoc/>
     public Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken) => ReadSessionsAsync(
         new PauseBlocker { Node = _options.NodeName, Pid = 0 }, "xact_start",
         string.Create(CultureInfo.InvariantCulture, $"xact_start < clock_timestamp() - make_interval(secs => {olderThan.TotalSeconds:R})"), cancellationToken);
 
-    /// <inheritdoc/>
     public Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) => ReadSessionsAsync(
         new ClientSession { Node = _options.NodeName, Pid = 0 }, "backend_start", $"application_name <> '{ServerProbe.ApplicationName}'", cancellationToken);
 
-    /// <inheritdoc/>
     public async Task<int> TerminateSessionsAsync(IReadOnlyList<int> pids, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(pids);
         if (pids.Count == 0)
         {
             return 0;

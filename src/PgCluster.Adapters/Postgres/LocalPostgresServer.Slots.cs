@@ -8,7 +8,7 @@ using PgCluster.Engine.Rejoin;
 namespace PgCluster.Adapters.Postgres;
 
 /// <content>Replication slots: the physical ones of the cluster's nodes, and the logical ones of others, which are to go along with a failover.</content>
-public sealed partial class LocalPostgresServer
+internal sealed partial class LocalPostgresServer
 {
     /// <summary>Names of the slots that a standby has from its time as a primary.</summary>
     private const string FormerSlotsFile = "pgcluster.former_slots";
@@ -17,18 +17,14 @@ public sealed partial class LocalPostgresServer
     private static readonly TimeSpan MarkBudget = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan MarkPoll = TimeSpan.FromMilliseconds(200);
 
-    /// <inheritdoc/>
     public Task EnsureSlotsAsync(IReadOnlyCollection<string> nodes, CancellationToken cancellationToken) =>
         WithSlotsAsync(slots => slots.EnsureAsync(nodes, cancellationToken));
 
-    /// <inheritdoc/>
     public Task AdvanceSlotsAsync(IReadOnlyList<ReplicationSlot> primarySlots, CancellationToken cancellationToken) =>
         WithSlotsAsync(slots => slots.AdvanceAsync(primarySlots, cancellationToken));
 
-    /// <inheritdoc/>
     public async Task SetAsync(IReadOnlyDictionary<string, string> settings, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(settings);
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
@@ -43,7 +39,6 @@ public sealed partial class LocalPostgresServer
         }
     }
 
-    /// <inheritdoc/>
     public async Task MarkLogicalSlotAsync(string slot, CancellationToken cancellationToken)
     {
         // Only the replication protocol has it, in a form that the driver does not speak. It waits for whoever uses the slot, who is sent away when it does.
@@ -54,15 +49,14 @@ public sealed partial class LocalPostgresServer
             """;
         var self = new UpstreamAddress(_options.NodeName, _options.Host, _options.Port);
         var (connection, environment) = new UpstreamLink(_options, self, BuildConnectionInfo(null, self)).SuperuserArguments(MarkingName);
-        using var budget = new CancellationTokenSource(MarkBudget, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(MarkBudget, _time, cancellationToken);
         try
         {
             var marking = Tools().RunAsync(
-                "psql", ["--no-psqlrc", "--no-password", "--quiet", "--command", $"ALTER_REPLICATION_SLOT \"{slot}\" (FAILOVER true)", connection + " replication=database"], environment, either.Token);
-            while (await Task.WhenAny(marking, Task.Delay(MarkPoll, _time, either.Token)).ConfigureAwait(false) != marking)
+                "psql", ["--no-psqlrc", "--no-password", "--quiet", "--command", $"ALTER_REPLICATION_SLOT \"{slot}\" (FAILOVER true)", connection + " replication=database"], environment, budget.Token);
+            while (await Task.WhenAny(marking, Task.Delay(MarkPoll, _time, budget.Token)).ConfigureAwait(false) != marking)
             {
-                await RunSqlAsync(string.Format(CultureInfo.InvariantCulture, SendAway, slot), _options.ConnectTimeout, either.Token).ConfigureAwait(false);
+                await RunSqlAsync(string.Format(CultureInfo.InvariantCulture, SendAway, slot), _options.ConnectTimeout, budget.Token).ConfigureAwait(false);
             }
 
             await marking.ConfigureAwait(false);
@@ -73,7 +67,6 @@ public sealed partial class LocalPostgresServer
         }
     }
 
-    /// <inheritdoc/>
     public async Task<IReadOnlyList<string>> DropFormerSlotsAsync(CancellationToken cancellationToken)
     {
         if (!File.Exists(InData(FormerSlotsFile)))
@@ -94,7 +87,6 @@ public sealed partial class LocalPostgresServer
         return dropped?.Split(' ') ?? [];
     }
 
-    /// <inheritdoc/>
     public async Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken)
     {
         const string Databases = "SELECT json_agg(datname ORDER BY datname)::text FROM pg_database WHERE datallowconn AND NOT datistemplate";

@@ -7,7 +7,7 @@ using PgCluster.Engine.Nodes;
 namespace PgCluster.Adapters.Postgres;
 
 /// <content>What is asked of a server before its cluster is taken under management.</content>
-public sealed partial class LocalPostgresServer
+internal sealed partial class LocalPostgresServer
 {
     private const string SurveySql = """
         SELECT json_build_object(
@@ -24,10 +24,8 @@ public sealed partial class LocalPostgresServer
 
     private static readonly string[] Managers = ["patroni", "repmgrd", "pg_autoctl", "stolon-keeper", "pacemakerd", "pgsql-cluster-manager"];
 
-    /// <inheritdoc/>
     public async Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(others);
         var survey = new NodeSurvey { Server = await ProbeAsync(cancellationToken).ConfigureAwait(false), ManagerPrograms = FindManagers() };
         if (survey.Server.Data == DataDirectoryState.Empty)
         {

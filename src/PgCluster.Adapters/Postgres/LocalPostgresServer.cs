@@ -13,7 +13,7 @@ namespace PgCluster.Adapters.Postgres;
 /// is taken for a running server; it lives in a session of its own, so it goes on when this process dies, and the next one adopts it. Runs as the
 /// owner of the data directory, or as root, which then acts as that owner.
 /// </summary>
-public sealed partial class LocalPostgresServer : IPostgresServer
+internal sealed partial class LocalPostgresServer : IPostgresServer
 {
     private const string StandbySignal = "standby.signal";
     private const UnixFileMode PrivateFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -43,7 +43,6 @@ public sealed partial class LocalPostgresServer : IPostgresServer
     /// <param name="logger">Where it says what it did.</param>
     public LocalPostgresServer(LocalPostgresOptions options, TimeProvider time, ILogger<LocalPostgresServer> logger)
     {
-        ArgumentNullException.ThrowIfNull(options);
         _options = options with
         {
             LogFile = options.LogFile.Length > 0 ? options.LogFile : PackagedServer.LogFile(options.DataDirectory),
@@ -55,7 +54,6 @@ public sealed partial class LocalPostgresServer : IPostgresServer
         _collations = new CollationWatch(time);
     }
 
-    /// <inheritdoc/>
     public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken)
     {
         if (FindPostmaster() is not { } postmaster)
@@ -100,13 +98,11 @@ public sealed partial class LocalPostgresServer : IPostgresServer
         }
     }
 
-    /// <inheritdoc/>
     public Task WaitForExitAsync(CancellationToken cancellationToken) =>
 
         // Not by way of the runtime, which tells a parent only after it has reaped the child: each moment counts here.
         FindPostmaster() is { } postmaster ? postmaster.WaitForExitAsync(_time, cancellationToken) : Task.CompletedTask;
 
-    /// <inheritdoc/>
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
@@ -132,7 +128,6 @@ public sealed partial class LocalPostgresServer : IPostgresServer
         }
     }
 
-    /// <inheritdoc/>
     public async Task<PostgresShutdown> StopAsync(ShutdownMode mode, CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
@@ -157,10 +152,8 @@ public sealed partial class LocalPostgresServer : IPostgresServer
         return control.ToShutdown();
     }
 
-    /// <inheritdoc/>
     public Task CheckpointAsync(CancellationToken cancellationToken) => RunSqlAsync("CHECKPOINT", Timeout.InfiniteTimeSpan, cancellationToken);
 
-    /// <inheritdoc/>
     public async Task<SourcePointer?> ReadPointerAsync(string database, CancellationToken cancellationToken)
     {
         const string Sql = "SELECT current_state::text || ' ' || coalesce(run_id::text, '') FROM pgcluster_switchover.state";

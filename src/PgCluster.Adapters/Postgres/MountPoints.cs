@@ -16,7 +16,6 @@ internal static class MountPoints
     }
 
     /// <summary>The file system that a path is to be on and that is not mounted yet: what is written there would lie below it. Null when there is none.</summary>
-    /// <param name="path">The path.</param>
     /// <param name="plan">What is mounted at each boot.</param>
     internal static string? FindMissing(string path, string plan = "/etc/fstab")
     {

@@ -7,7 +7,6 @@ internal static class PackagedServer
     private const int LastWithStatisticsDirectory = 14;
 
     /// <summary>The configuration file of a data directory that has none of its own; empty when there is none. Debian: data in /var/lib/postgresql/15/main, configuration in /etc/postgresql/15/main.</summary>
-    /// <param name="dataDirectory">The data directory.</param>
     /// <param name="root">The root of the file system.</param>
     internal static string ConfigFile(string dataDirectory, string root = "/")
     {
@@ -19,7 +18,6 @@ internal static class PackagedServer
     /// <summary>
     /// Where a server's output goes when nobody says: on Debian where its own tools put it and logrotate finds it, elsewhere beside the data directory.
     /// </summary>
-    /// <param name="dataDirectory">The data directory.</param>
     /// <param name="root">The root of the file system.</param>
     internal static string LogFile(string dataDirectory, string root = "/")
     {

@@ -76,11 +76,10 @@ internal sealed class PostgresConnection : IAsyncDisposable
     /// <summary>Opens a connection of its own for something that polls.</summary>
     internal async Task<NpgsqlConnection> OpenAsync(CancellationToken cancellationToken)
     {
-        using var deadline = new CancellationTokenSource(_options.ConnectTimeout, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
+        using var deadline = new TimeLimit(_options.ConnectTimeout, _time, cancellationToken);
         try
         {
-            return await _source.OpenConnectionAsync(either.Token).ConfigureAwait(false);
+            return await _source.OpenConnectionAsync(deadline.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
@@ -92,12 +91,11 @@ internal sealed class PostgresConnection : IAsyncDisposable
     /// <summary>The first column of the first row; null when there is none. Throws what Npgsql throws, or <see cref="TimeoutException"/>.</summary>
     internal async Task<string?> ScalarAsync(string sql, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        using var deadline = new CancellationTokenSource(timeout, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
+        using var deadline = new TimeLimit(timeout, _time, cancellationToken);
         try
         {
             // A frozen server swallows a cancellation with its statement: the wait ends here whatever the driver does.
-            return await ScalarOnPooledAsync(sql, either.Token).WaitAsync(either.Token).ConfigureAwait(false);
+            return await ScalarOnPooledAsync(sql, deadline.Token).WaitAsync(deadline.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {

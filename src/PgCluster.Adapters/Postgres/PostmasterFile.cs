@@ -7,7 +7,7 @@ namespace PgCluster.Adapters.Postgres;
 /// <param name="Port">TCP port; 0 when not written yet.</param>
 /// <param name="SharedMemoryId">Identifier of its System V segment; -1 when not written yet.</param>
 /// <param name="Status">starting, stopping, ready (accepts connections) or standby (not yet consistent); empty when not written yet.</param>
-public sealed record PostmasterFile(int Pid, int Port, int SharedMemoryId, string Status)
+internal sealed record PostmasterFile(int Pid, int Port, int SharedMemoryId, string Status)
 {
     internal const string FileName = "postmaster.pid";
 

@@ -44,14 +44,12 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
 
     /// <summary>Whether the server can get WAL from an archive.</summary>
     /// <param name="configuration">postgres' arguments that name its configuration file, where that lies elsewhere than in the data directory.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     internal async Task<bool> HasRestoreCommandAsync(IReadOnlyList<string> configuration, CancellationToken cancellationToken) =>
         (await ReadSettingAsync("restore_command", configuration, cancellationToken).ConfigureAwait(false)).Length > 0;
 
     /// <summary>A setting as the server would start with it.</summary>
     /// <param name="name">The setting.</param>
     /// <param name="configuration">See <see cref="HasRestoreCommandAsync"/>.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     internal async Task<string> ReadSettingAsync(string name, IReadOnlyList<string> configuration, CancellationToken cancellationToken) =>
         (await RunAsync("postgres", ["-D", dataDirectory, .. configuration, "-C", name], new Dictionary<string, string?>(), cancellationToken).ConfigureAwait(false)).Trim();
 

@@ -28,7 +28,6 @@ internal static class ReplayConflict
     /// <summary>Ends those that replay waits for now. Where it waits, and how many there were; null when it waits for nobody.</summary>
     /// <param name="connection">To the standby.</param>
     /// <param name="inVain">True when cancelling was not enough: a session that waits for its client to read does not hear of it.</param>
-    /// <param name="cancellationToken">Ends the call.</param>
     internal static async Task<(Lsn Replayed, int Ended)?> EndAsync(NpgsqlConnection connection, bool inVain, CancellationToken cancellationToken) =>
         (await PostgresConnection.ScalarAsync(
             connection, inVain ? Sql.Replace("pg_cancel_backend", "pg_terminate_backend", StringComparison.Ordinal) : Sql, cancellationToken).ConfigureAwait(false))?.Split(' ') is [var replayed, var ended]

@@ -12,9 +12,7 @@ namespace PgCluster.Adapters.Postgres;
 /// Asks the servers of a cluster themselves, as the role and in the database that its agents use. The password, where one is needed, is looked up as libpq does it:
 /// postgres.password_file, PGPASSWORD, PGPASSFILE, ~/.pgpass.
 /// </summary>
-/// <param name="config">The cluster.</param>
-/// <param name="time">The clock.</param>
-public sealed class ServerProbe(ClusterConfig config, TimeProvider time) : IServerProbe
+internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : IServerProbe
 {
     internal const string ApplicationName = "pgcluster-watch";
 
@@ -39,10 +37,8 @@ public sealed class ServerProbe(ClusterConfig config, TimeProvider time) : IServ
 
     private readonly ConcurrentDictionary<(string Node, string Host, int Port), Lazy<PostgresConnection>> _servers = new();
 
-    /// <inheritdoc/>
     public async Task<ServerLook> LookAsync(NodeConfig node, TimeSpan budget, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(node);
         try
         {
             var text = await Server(node).ScalarAsync(LookSql, budget, cancellationToken).ConfigureAwait(false) ?? "";
@@ -62,10 +58,8 @@ public sealed class ServerProbe(ClusterConfig config, TimeProvider time) : IServ
         ServerLook Look(ServerAnswer answer) => new(node.Name, answer, TimeSpan.Zero, TimeSpan.Zero);
     }
 
-    /// <inheritdoc/>
     public async Task<ServerSettings> ReadSettingsAsync(NodeConfig node, TimeSpan budget, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(node);
         try
         {
             var words = (await Server(node).ScalarAsync(SettingsSql, budget, cancellationToken).ConfigureAwait(false) ?? "").Split(' ');

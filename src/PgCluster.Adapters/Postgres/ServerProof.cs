@@ -6,7 +6,7 @@ namespace PgCluster.Adapters.Postgres;
 /// <summary>What another node's server has to prove before it gets a password: said once for the driver, for PostgreSQL's tools and for primary_conninfo.</summary>
 /// <param name="CaFile">postgres.ca_file.</param>
 /// <param name="Authentication">postgres.authentication.</param>
-public sealed record ServerProof(string CaFile = "", ServerAuthentication Authentication = ServerAuthentication.Hashed)
+internal sealed record ServerProof(string CaFile = "", ServerAuthentication Authentication = ServerAuthentication.Hashed)
 {
     private const string Scram = "scram-sha-256";
     private const int KnowsRequireAuth = 16;

@@ -16,7 +16,6 @@ internal sealed class UpstreamLink
     private readonly LocalPostgresOptions _options;
     private readonly ConnectionInfo _replication;
 
-    /// <param name="options">The node.</param>
     /// <param name="upstream">The server to reach.</param>
     /// <param name="primaryConnectionInfo">primary_conninfo as it would stand for that server.</param>
     internal UpstreamLink(LocalPostgresOptions options, UpstreamAddress upstream, string primaryConnectionInfo)

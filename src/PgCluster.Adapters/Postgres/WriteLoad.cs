@@ -9,7 +9,7 @@ namespace PgCluster.Adapters.Postgres;
 /// Writers on the clients' route: each has a connection of its own and commits one row after the other, into a table that belongs to this run and
 /// has no constraint that could hide a doubled commit. Works through a pooler in transaction mode: nothing is prepared, nothing set.
 /// </summary>
-public sealed class WriteLoad : IAsyncDisposable
+internal sealed class WriteLoad : IAsyncDisposable
 {
     private static readonly TimeSpan FirstRetry = TimeSpan.FromMilliseconds(5);
     private static readonly TimeSpan DropTimeout = TimeSpan.FromSeconds(10);
@@ -248,21 +248,20 @@ public sealed class WriteLoad : IAsyncDisposable
 
     private async Task VerifyAsync(CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(_options.VerifyTimeout, _time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(_options.VerifyTimeout, _time, cancellationToken);
         Exception? last = null;
         while (true)
         {
             try
             {
-                linked.Token.ThrowIfCancellationRequested();
+                budget.Token.ThrowIfCancellationRequested();
                 _ledger.BeginVerification();
-                await ReadBackAsync(linked.Token).ConfigureAwait(false);
+                await ReadBackAsync(budget.Token).ConfigureAwait(false);
                 return;
             }
             catch (Exception e) when (IsOfRoute(e) && !cancellationToken.IsCancellationRequested)
             {
-                if (budget.IsCancellationRequested)
+                if (budget.IsOver)
                 {
                     throw Explain(
                         string.Create(CultureInfo.InvariantCulture, $"did not give the writers' table back within {_options.VerifyTimeout.TotalSeconds:0.###} s, so lost commits are not known"),
@@ -270,7 +269,7 @@ public sealed class WriteLoad : IAsyncDisposable
                 }
 
                 last = e;
-                await Task.Delay(TimeSpan.FromMilliseconds(100), _time, linked.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(TimeSpan.FromMilliseconds(100), _time, budget.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

@@ -7,7 +7,7 @@ namespace PgCluster.Adapters.Process;
 /// Starts programs that outlive this process: in a session of their own, so that neither Ctrl+C nor the end of a terminal reaches them, with nothing
 /// open but a log file. While this process lives it is their parent and reaps them.
 /// </summary>
-public static class DetachedProcess
+internal static class DetachedProcess
 {
     // The words come in as positional parameters: the shell only opens the log and becomes the program. setsid does not fork, because a
     // child of this process does not lead a process group, so the process id stays the same all the way. A new log is its owner's alone: servers write failed statements there, data and passwords with them.
@@ -21,7 +21,6 @@ public static class DetachedProcess
     [SuppressMessage("Reliability", "CA2000:Dispose objects before losing scope", Justification = "The caller owns what is returned.")]
     public static async Task<OsProcess> StartAsync(ProgramCommand command, string logFile, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(command);
         cancellationToken.ThrowIfCancellationRequested();
         var process = ProgramRunner.Start(command with
         {

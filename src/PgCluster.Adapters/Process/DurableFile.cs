@@ -3,10 +3,9 @@ using System.Text;
 namespace PgCluster.Adapters.Process;
 
 /// <summary>Writes files so that a reader, or a power cut, finds the old content or the new one and nothing between.</summary>
-public static class DurableFile
+internal static class DurableFile
 {
     /// <summary>Replaces a file, or makes it, through a temporary one beside it; on disk when this returns.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="content">Its content, written as UTF-8 without a mark.</param>
     /// <param name="mode">Its permissions.</param>
     /// <param name="owner">Its owner; null for this process's own user.</param>
@@ -17,7 +16,6 @@ public static class DurableFile
     }
 
     /// <summary>The same for readers; a power cut may still bring the old one back until <see cref="Sync"/> returns.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="content">Its content, written as UTF-8 without a mark.</param>
     /// <param name="mode">Its permissions.</param>
     /// <param name="owner">Its owner; null for this process's own user.</param>
@@ -51,7 +49,6 @@ public static class DurableFile
     }
 
     /// <summary>A file's text; empty where there is none.</summary>
-    /// <param name="path">The file.</param>
     /// <param name="owner">Who writes in its directory: what that user may not read is not read for them, wherever a link leads. Null for this process's own user.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.AccessDenied"/>.</exception>
     internal static string ReadOrEmpty(string path, OsAccount? owner = null)

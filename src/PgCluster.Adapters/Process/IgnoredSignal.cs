@@ -3,7 +3,7 @@ using System.Globalization;
 namespace PgCluster.Adapters.Process;
 
 /// <summary>A signal that this process was started to ignore, as <c>nohup</c> has it.</summary>
-public static class IgnoredSignal
+internal static class IgnoredSignal
 {
     private const string Prefix = "SigIgn:";
     private const nint Default = 0;

@@ -3,7 +3,7 @@ using System.Text;
 namespace PgCluster.Adapters.Process;
 
 /// <summary>The end of a log file, for errors.</summary>
-public static class LogTail
+internal static class LogTail
 {
     private const int MaxBytes = 4096;
     private const int MaxLines = 12;

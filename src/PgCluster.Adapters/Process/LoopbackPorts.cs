@@ -8,7 +8,7 @@ namespace PgCluster.Adapters.Process;
 /// Hands out free TCP ports of 127.0.0.1, none of them twice: neither by this process nor by another one that uses this class at the same time.
 /// A port is kept from others until this is disposed, so dispose it when whoever uses the ports listens.
 /// </summary>
-public sealed class LoopbackPorts : IDisposable
+internal sealed class LoopbackPorts : IDisposable
 {
     private const int First = 20_000;
 
@@ -36,7 +36,6 @@ public sealed class LoopbackPorts : IDisposable
             Reason.PlaygroundFailed, string.Create(CultureInfo.InvariantCulture, $"No TCP port from {First} to {end - 1} is free on 127.0.0.1."));
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         foreach (var reservation in _reservations)

@@ -8,7 +8,7 @@ namespace PgCluster.Adapters.Process;
 /// </summary>
 /// <param name="Pid">Process id.</param>
 /// <param name="StartTicks">When it started, in clock ticks since boot (/proc/PID/stat, field 22).</param>
-public readonly record struct ProcessIdentity(int Pid, long StartTicks)
+internal readonly record struct ProcessIdentity(int Pid, long StartTicks)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
 

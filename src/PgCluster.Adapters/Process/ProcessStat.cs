@@ -10,7 +10,7 @@ namespace PgCluster.Adapters.Process;
 /// <param name="SessionId">Its session.</param>
 /// <param name="Niceness">From -20, which runs ahead of all others, to 19.</param>
 /// <param name="StartTicks">When it started, in clock ticks since boot.</param>
-public sealed record ProcessStat(string Command, char State, int ParentPid, int SessionId, int Niceness, long StartTicks)
+internal sealed record ProcessStat(string Command, char State, int ParentPid, int SessionId, int Niceness, long StartTicks)
 {
     /// <summary>True when it has ended and its parent has not taken notice.</summary>
     public bool IsZombie => State is 'Z' or 'X';

@@ -3,7 +3,7 @@ using System.Globalization;
 namespace PgCluster.Adapters.Process;
 
 /// <summary>System V shared memory that a killed program left behind.</summary>
-public static class SharedMemory
+internal static class SharedMemory
 {
     /// <summary>
     /// Removes a segment when it still is the one that <paramref name="creatorPid"/> made and nobody is attached to it any more. True when it was removed.

@@ -4,7 +4,7 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Adapters.Toml;
 
 /// <summary>Reads a cluster's configuration: the file, the environment and flags in one call.</summary>
-public static class ConfigLoader
+internal static class ConfigLoader
 {
     /// <summary>Reads, binds and checks.</summary>
     /// <param name="path">The TOML file; null or empty for none.</param>

@@ -14,7 +14,7 @@ namespace PgCluster.Adapters.Toml;
 /// Reads TOML 1.1, however an editor saved it. A text that is not valid is a <see cref="PgClusterException"/> with <see cref="Reason.InvalidConfiguration"/> whose
 /// message begins with <c>file:line:column:</c>. Line and column count from 1; a column is one Unicode code point.
 /// </summary>
-public static partial class TomlReader
+internal static partial class TomlReader
 {
     /// <summary>Tables and arrays may lie this deep in each other, and a key may have this many parts: a hostile file must not exhaust the stack.</summary>
     public const int MaximumDepth = 32;
@@ -38,9 +38,6 @@ public static partial class TomlReader
     /// <exception cref="PgClusterException">The text is not TOML 1.1.</exception>
     public static ConfigValue.Table Parse(string text, string fileName)
     {
-        ArgumentNullException.ThrowIfNull(text);
-        ArgumentNullException.ThrowIfNull(fileName);
-
         // Old Macs ended lines with a carriage return. Elsewhere a lone one is invisible, and what follows may look like part of a comment.
         text = text.TrimStart(ByteOrderMark);
         text = text.Contains('\n', StringComparison.Ordinal) ? text.Replace("\r\n", "\n", StringComparison.Ordinal) : text.Replace('\r', '\n');
@@ -73,7 +70,6 @@ public static partial class TomlReader
     /// <exception cref="PgClusterException">The bytes are no text, or the text is not TOML 1.1.</exception>
     public static ConfigValue.Table ParseUtf8(ReadOnlySpan<byte> bytes, string fileName)
     {
-        ArgumentNullException.ThrowIfNull(fileName);
         switch (bytes)
         {
             // By its mark, or by half of its first character: no text has a zero.

@@ -8,9 +8,7 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Agent.Grpc;
 
 /// <summary>Lets a call through when the caller's certificate has the role it needs, and logs who changes something.</summary>
-/// <param name="config">The cluster.</param>
 /// <param name="isPgcm">True at the listener of <c>nodes.pgcm</c>, where callers have an address and no certificate.</param>
-/// <param name="logger">The log.</param>
 internal sealed partial class CallerAccess(ClusterConfig config, bool isPgcm, ILogger<CallerAccess> logger) : Interceptor
 {
     public override Task<TResponse> UnaryServerHandler<TRequest, TResponse>(TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation)

@@ -9,7 +9,7 @@ using PgCluster.Adapters.Grpc;
 namespace PgCluster.Agent.Grpc;
 
 /// <summary>Binds gRPC to an address, under the rule that only loopback goes without certificates.</summary>
-public static class GrpcListener
+internal static class GrpcListener
 {
     private static readonly TimeSpan PingAfter = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan PingTimeout = TimeSpan.FromSeconds(10);
@@ -19,7 +19,6 @@ public static class GrpcListener
     /// Listens for gRPC: plain-text HTTP/2 with prior knowledge, or with certificates mutual TLS, where a peer that shows no certificate of the CA
     /// does not get past the handshake.
     /// </summary>
-    /// <param name="kestrel">The server.</param>
     /// <param name="host">An IP address or a name of this machine; empty or <c>*</c> for all addresses.</param>
     /// <param name="port">The port; 0 for a free one.</param>
     /// <param name="tls">The certificates; null only on loopback.</param>
@@ -29,7 +28,6 @@ public static class GrpcListener
     /// </exception>
     public static void ListenGrpc(this KestrelServerOptions kestrel, string host, int port, GrpcTlsOptions? tls, Func<IPEndPoint, Socket>? listener = null)
     {
-        ArgumentNullException.ThrowIfNull(kestrel);
         var addresses = ResolveUnderRule(host, tls);
         ConfigureStreams(kestrel);
         Listen(kestrel, addresses, port, tls, HttpProtocols.Http2, listener);
@@ -39,7 +37,6 @@ public static class GrpcListener
     /// <inheritdoc cref="ListenGrpc"/>
     public static void ListenPlainText(this KestrelServerOptions kestrel, string host, int port, Func<IPEndPoint, Socket>? listener = null)
     {
-        ArgumentNullException.ThrowIfNull(kestrel);
         ConfigureStreams(kestrel);
         Listen(kestrel, Resolve(host), port, tls: null, HttpProtocols.Http2, listener);
     }
@@ -48,7 +45,6 @@ public static class GrpcListener
     /// <inheritdoc cref="ListenGrpc"/>
     public static void ListenHttp(this KestrelServerOptions kestrel, string host, int port, GrpcTlsOptions? tls, Func<IPEndPoint, Socket>? listener = null)
     {
-        ArgumentNullException.ThrowIfNull(kestrel);
         Listen(kestrel, ResolveUnderRule(host, tls), port, tls, HttpProtocols.Http1, listener);
     }
 
@@ -112,7 +108,6 @@ public static class GrpcListener
 
     private static IPAddress[] Resolve(string host)
     {
-        ArgumentNullException.ThrowIfNull(host);
         if (host is "" or "*")
         {
             return [Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any];

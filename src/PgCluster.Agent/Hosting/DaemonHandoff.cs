@@ -76,13 +76,10 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     /// <param name="config">Has the directory.</param>
     /// <param name="daemon">What this process is to its cluster, as a directory's name: the same for all that follow one another.</param>
     /// <param name="rehearses">Whether it is to end where it would become ready.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="logger">The log.</param>
     /// <param name="cancellationToken">Gives up.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the directory cannot be used. <see cref="Reason.PlanStale"/>: the running process stays.</exception>
     public static async Task<DaemonHandoff> StartAsync(ClusterConfig config, string daemon, bool rehearses, TimeProvider time, ILogger logger, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(config);
         if (rehearses && config.Agent.HandoffDirectory.Length == 0)
         {
             throw new PgClusterException(Reason.InvalidConfiguration, "agent.handoff_directory is empty: there is nothing to rehearse");
@@ -320,11 +317,10 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
 
     private async Task RestAsync(CancellationToken cancellationToken)
     {
-        using var patience = new CancellationTokenSource(ToRest, _time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, cancellationToken);
+        using var patience = new TimeLimit(ToRest, _time, cancellationToken);
         try
         {
-            await UntilAtRest(either.Token).ConfigureAwait(false);
+            await UntilAtRest(patience.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

@@ -118,7 +118,6 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     /// <param name="http">Where plain HTTP endpoints listen; null for nowhere.</param>
     /// <param name="config">The cluster: the certificates of both listeners, and who may do what.</param>
     /// <param name="handoff">Has the sockets.</param>
-    /// <param name="time">The clock.</param>
     public static DaemonServer Create(HostPort? grpc, HostPort? http, ClusterConfig config, DaemonHandoff handoff, TimeProvider time) => new(
         handoff, config, isPgcm: false,
         grpc is null && http is null ? null : (kestrel, sockets) =>

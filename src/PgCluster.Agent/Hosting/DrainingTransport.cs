@@ -25,7 +25,6 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
     /// <summary>Told of each connection that is closed because there is no room for it.</summary>
     public Action<IPAddress> Refused { get; init; } = _ => { };
 
-    /// <summary>The clock.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     public bool CanBind(EndPoint endpoint) => _sockets.CanBind(endpoint);
@@ -64,7 +63,6 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
 
     /// <summary>Waits until every connection that was accepted of late has brought a request or has ended; at the deadline it stops waiting.</summary>
     /// <param name="recent">One that has brought nothing for longer than this is a client's spare one.</param>
-    /// <param name="deadline">Ends the wait.</param>
     public async Task AllHaveAskedAsync(TimeSpan recent, CancellationToken deadline)
     {
         Task[] silent;

@@ -9,8 +9,6 @@ namespace PgCluster.Agent.Hosting;
 /// <param name="count">How many are open.</param>
 /// <param name="end">Tells them to end.</param>
 /// <param name="cut">Cuts the connections of those that do not.</param>
-/// <param name="time">The clock.</param>
-/// <param name="logger">The log.</param>
 internal sealed partial class OpenStreams(
     WebApplication app, Task served, Func<int> count, CancellationTokenSource end, CancellationTokenSource cut, TimeProvider time, ILogger<OpenStreams> logger)
 {

@@ -21,8 +21,7 @@ internal static class WarmUp
     /// <summary>Returns when that is done, or cannot be: it is no reason not to start.</summary>
     public static async Task RunAsync(DaemonHandoff handoff, TimeProvider time, CancellationToken cancellationToken)
     {
-        using var limit = new CancellationTokenSource(Limit, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellationToken);
+        using var limit = new TimeLimit(Limit, time, cancellationToken);
         var port = new HostPort(IPAddress.Loopback.ToString(), 0);
         var server = DaemonServer.Create(port, port, new ClusterConfig { Name = "warm-up" }, handoff, time);
         await using (server.ConfigureAwait(false))
@@ -35,9 +34,9 @@ internal static class WarmUp
                 server.Open();
                 var addresses = server.App.Services.GetRequiredService<IServer>().Features.GetRequiredFeature<IServerAddressesFeature>().Addresses.Select(a => new Uri(a)).ToArray();
                 using var channel = GrpcConnection.Open(addresses[0]);
-                await new Health.HealthClient(channel).CheckAsync(new HealthCheckRequest(), cancellationToken: either.Token).ConfigureAwait(false);
+                await new Health.HealthClient(channel).CheckAsync(new HealthCheckRequest(), cancellationToken: limit.Token).ConfigureAwait(false);
                 using var http = new HttpClient();
-                using var answer = await http.GetAsync(addresses[1], either.Token).ConfigureAwait(false);
+                using var answer = await http.GetAsync(addresses[1], limit.Token).ConfigureAwait(false);
             }
             catch (Exception e) when (e is IOException or RpcException or HttpRequestException or OperationCanceledException)
             {

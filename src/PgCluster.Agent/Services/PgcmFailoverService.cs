@@ -77,7 +77,6 @@ internal interface IPgcmMigration
 {
     /// <summary>Moves the primary, or begins to: the client waits for the address in etcd.</summary>
     /// <param name="actor">Who asks.</param>
-    /// <param name="cancellationToken">Ends the call.</param>
     /// <returns>The node and the address that it will be published by.</returns>
     Task<(string Node, string Address)> MigrateAsync(string actor, CancellationToken cancellationToken);
 

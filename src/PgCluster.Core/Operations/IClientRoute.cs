@@ -5,7 +5,7 @@ namespace PgCluster.Core.Operations;
 /// pointer in the source database, switch, release. Each call returns what a report says of it. Errors are <see cref="PgClusterException"/>.
 /// Disposing releases what was not released.
 /// </summary>
-public interface IClientRoute : IAsyncDisposable
+internal interface IClientRoute : IAsyncDisposable
 {
     /// <summary>
     /// Cancelled when the promise of <see cref="StopAsync"/> can no longer be relied on: a flip that is not committed by then must not be tried.

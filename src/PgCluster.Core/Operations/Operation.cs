@@ -4,7 +4,7 @@ namespace PgCluster.Core.Operations;
 /// The frame of every change: plan, run, report. A subclass judges what it finds by pure checks, and writes each of its steps once,
 /// with <see cref="Step"/>. <see cref="OperationRunner"/> has the rule by which steps are run and undone.
 /// </summary>
-public abstract class Operation(TimeProvider time, TimeSpan undoBudget, string why, string actor) : IOperation
+internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string why, string actor) : IOperation
 {
     /// <summary>The budget of a copy: it takes as long as it takes, and can be stopped.</summary>
     protected static readonly TimeSpan NoHurry = TimeSpan.FromDays(7);

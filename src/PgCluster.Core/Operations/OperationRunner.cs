@@ -8,10 +8,9 @@ namespace PgCluster.Core.Operations;
 /// once a step that is the point of no return has begun, nothing is undone and cancellation is not heard: every remaining step is
 /// tried, those that nobody waits for again and again within their budget while somebody does not answer, and what failed is reported.
 /// </summary>
-/// <param name="time">The clock.</param>
 /// <param name="undoBudget">How long each undo may take.</param>
 /// <param name="observer">Is told of each step; null for nobody.</param>
-public sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IOperationObserver? observer = null)
+internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IOperationObserver? observer = null)
 {
     private static readonly TimeSpan BetweenTries = TimeSpan.FromMilliseconds(100);
 
@@ -115,20 +114,19 @@ public sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IOpe
         {
             observer?.StepStarting(step, phase);
             var started = Elapsed;
-            using var budgetSource = new CancellationTokenSource(budget, time);
-            using var linked = CancellationTokenSource.CreateLinkedTokenSource(budgetSource.Token, cancellationToken);
+            using var budgetSource = new TimeLimit(budget, time, cancellationToken);
             PgClusterException? failure = null;
             var detail = "";
             try
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                detail = await action(linked.Token).ConfigureAwait(false);
+                detail = await action(budgetSource.Token).ConfigureAwait(false);
             }
             catch (OperationCanceledException e) when (cancellationToken.IsCancellationRequested)
             {
                 failure = new PgClusterException(Reason.Cancelled, $"cancelled during step '{step.Name}'", e);
             }
-            catch (OperationCanceledException e) when (budgetSource.IsCancellationRequested)
+            catch (OperationCanceledException e) when (budgetSource.IsOver)
             {
                 failure = new PgClusterException(
                     Reason.StepTimeout, $"step '{step.Name}' did not finish within {budget.TotalSeconds:0.###} s", e) { Target = step.Node };
@@ -154,12 +152,12 @@ public sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IOpe
 }
 
 /// <summary>Does a step or undoes it, and returns what the report says of that.</summary>
-public delegate Task<string> StepAction(CancellationToken cancellationToken);
+internal delegate Task<string> StepAction(CancellationToken cancellationToken);
 
 /// <summary>A step of a plan together with what carries it out.</summary>
 /// <param name="Plan">The step as the plan shows it.</param>
 /// <param name="RunAsync">Does it; returns what the report says of it.</param>
-public sealed record OperationStep(PlanStep Plan, StepAction RunAsync)
+internal sealed record OperationStep(PlanStep Plan, StepAction RunAsync)
 {
     /// <summary>
     /// True when it is tried again after the point of no return, until its budget is over, while the store, an agent or a pooler does not answer: it does the same each time, and no client waits for it.
@@ -179,5 +177,5 @@ public sealed record OperationStep(PlanStep Plan, StepAction RunAsync)
 /// <param name="Error">The first error; null when there was none.</param>
 /// <param name="StartedAt">When it began.</param>
 /// <param name="Elapsed">How long it took.</param>
-public sealed record OperationResult(
+internal sealed record OperationResult(
     OperationOutcome Outcome, IReadOnlyList<StepReport> Steps, PgClusterException? Error, DateTimeOffset StartedAt, TimeSpan Elapsed);

@@ -6,7 +6,7 @@ namespace PgCluster.Core.Postgres;
 /// <summary>
 /// A libpq connection URI or string of keywords, read strictly: what cannot be honoured is an error that names it, and no error or text form holds a password.
 /// </summary>
-public sealed class LibpqUri
+internal sealed class LibpqUri
 {
     private static readonly string[] Schemes = ["postgresql://", "postgres://"];
 

@@ -3,7 +3,7 @@ using System.Globalization;
 namespace PgCluster.Core.Postgres;
 
 /// <summary>Finds PostgreSQL's programs.</summary>
-public static class PostgresBinaries
+internal static class PostgresBinaries
 {
     private static readonly (string Parent, string Prefix, string Suffix)[] Layouts =
     [
@@ -12,7 +12,6 @@ public static class PostgresBinaries
     ];
 
     /// <summary>Paths of a client program, which may be there without a server: those of the packages, then those on PATH.</summary>
-    /// <param name="program">Its name.</param>
     public static IEnumerable<string> FindClients(string program) => Layouts.Where(l => Directory.Exists(l.Parent))
         .SelectMany(l => Directory.GetDirectories(l.Parent, l.Prefix + "*").Select(directory => Path.Combine(directory, l.Suffix)))
         .Concat(SearchPath()).Select(directory => Path.Combine(directory, program)).Where(File.Exists);

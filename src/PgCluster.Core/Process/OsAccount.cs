@@ -6,7 +6,7 @@ namespace PgCluster.Core.Process;
 /// <param name="Name">Login name; empty when /etc/passwd does not have it.</param>
 /// <param name="UserId">User id.</param>
 /// <param name="GroupId">Primary group id.</param>
-public sealed record OsAccount(string Name, uint UserId, uint GroupId)
+internal sealed record OsAccount(string Name, uint UserId, uint GroupId)
 {
     /// <summary>Home directory; null when /etc/passwd does not have it.</summary>
     public string? Home { get; init; }
@@ -36,11 +36,7 @@ public sealed record OsAccount(string Name, uint UserId, uint GroupId)
     public static uint OwnerOf(string path) => Posix.GetOwner(path).UserId;
 
     /// <summary>User id of an open file's owner, whatever its name leads to by now.</summary>
-    public static uint OwnerOf(FileStream file)
-    {
-        ArgumentNullException.ThrowIfNull(file);
-        return OwnerOf(Posix.PathOf(file));
-    }
+    public static uint OwnerOf(FileStream file) => OwnerOf(Posix.PathOf(file));
 
     /// <summary>User id this process acts with.</summary>
     public static uint CurrentUserId => Posix.EffectiveUserId();

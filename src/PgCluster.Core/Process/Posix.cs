@@ -174,7 +174,7 @@ internal static partial class Posix
 }
 
 /// <summary>The signals this product sends, with Linux's numbers.</summary>
-public enum UnixSignal
+internal enum UnixSignal
 {
     /// <summary>Sends nothing: only asks whether it could.</summary>
     None = 0,

@@ -6,7 +6,7 @@ namespace PgCluster.Core.Process;
 /// <summary>A program to run. Arguments are a list: no shell ever reads them.</summary>
 /// <param name="FileName">Path, or a name found through PATH.</param>
 /// <param name="Arguments">Arguments, each as the program gets it. Never a secret: everybody can read them.</param>
-public sealed record ProgramCommand(string FileName, IReadOnlyList<string> Arguments)
+internal sealed record ProgramCommand(string FileName, IReadOnlyList<string> Arguments)
 {
     /// <summary>Variables added to this process's own; null takes one away.</summary>
     public IReadOnlyDictionary<string, string?> Environment { get; init; } = new Dictionary<string, string?>();

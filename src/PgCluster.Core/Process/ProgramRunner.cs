@@ -5,28 +5,25 @@ using OsProcess = System.Diagnostics.Process;
 namespace PgCluster.Core.Process;
 
 /// <summary>Runs programs to their end.</summary>
-public static class ProgramRunner
+internal static class ProgramRunner
 {
     /// <summary>Runs a program and returns what it wrote, whatever its exit code.</summary>
     /// <param name="command">What to run.</param>
     /// <param name="timeout">How long it may take; it and its children are killed after that, or when the token is cancelled.</param>
     /// <param name="time">The clock of the timeout.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.MissingProgram"/> when it cannot be started,
     /// <see cref="Reason.StepTimeout"/> when it takes longer.</exception>
     public static async Task<ProgramResult> RunAsync(
         ProgramCommand command, TimeSpan timeout, TimeProvider time, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(command);
         using var process = Start(command);
-        using var deadline = new CancellationTokenSource(timeout, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
+        using var deadline = new TimeLimit(timeout, time, cancellationToken);
         try
         {
-            var input = FeedAsync(process, command.Input, either.Token);
-            var output = process.StandardOutput.ReadToEndAsync(either.Token);
-            var error = process.StandardError.ReadToEndAsync(either.Token);
-            await process.WaitForExitAsync(either.Token).ConfigureAwait(false);
+            var input = FeedAsync(process, command.Input, deadline.Token);
+            var output = process.StandardOutput.ReadToEndAsync(deadline.Token);
+            var error = process.StandardError.ReadToEndAsync(deadline.Token);
+            await process.WaitForExitAsync(deadline.Token).ConfigureAwait(false);
             await input.ConfigureAwait(false);
             return new ProgramResult(process.ExitCode, await output.ConfigureAwait(false), await error.ConfigureAwait(false));
         }
@@ -46,7 +43,6 @@ public static class ProgramRunner
     /// <param name="failure">The reason an exit code other than 0 is reported with.</param>
     /// <param name="timeout">How long it may take.</param>
     /// <param name="time">The clock of the timeout.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     public static async Task<string> RunCheckedAsync(
         ProgramCommand command, Reason failure, TimeSpan timeout, TimeProvider time, CancellationToken cancellationToken)
     {
@@ -91,4 +87,4 @@ public static class ProgramRunner
 /// <param name="ExitCode">Its exit code; 128 and the signal's number when a signal ended it.</param>
 /// <param name="Output">What it wrote to standard output.</param>
 /// <param name="Error">What it wrote to standard error.</param>
-public sealed record ProgramResult(int ExitCode, string Output, string Error);
+internal sealed record ProgramResult(int ExitCode, string Output, string Error);

@@ -4,10 +4,9 @@ using PgCluster.Engine.Membership;
 namespace PgCluster.Engine.Access;
 
 /// <summary>Names what a configuration leaves open, for <c>Test-PgCluster</c> and the start of a daemon. Warnings only: a cluster that runs so has to go on.</summary>
-public static class AccessCheckup
+internal static class AccessCheckup
 {
     /// <summary>Every check.</summary>
-    /// <param name="config">The cluster.</param>
     /// <param name="openFiles">Its secrets and logs that every user of this machine can read.</param>
     public static IEnumerable<PreflightCheck> Run(ClusterConfig config, IEnumerable<string> openFiles)
     {

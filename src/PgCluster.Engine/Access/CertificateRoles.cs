@@ -5,7 +5,7 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Engine.Access;
 
 /// <summary>What somebody with a certificate of the cluster's CA may do. Each may do what those before may.</summary>
-public enum CallerRole
+internal enum CallerRole
 {
     /// <summary>Sees how nodes, poolers and daemons are.</summary>
     Reader,
@@ -18,7 +18,7 @@ public enum CallerRole
 }
 
 /// <summary>Decides by the names in a certificate. Nothing else tells callers apart: not where they call from, and not what they say of themselves.</summary>
-public static class CertificateRoles
+internal static class CertificateRoles
 {
     private const string NodeAgent = "pgcluster.v1.NodeAgent/";
     private const string PoolerKeeper = "pgcluster.v1.PoolerKeeper/";
@@ -36,18 +36,12 @@ public static class CertificateRoles
         PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove");
 
     /// <summary>Whether certificates have different roles: without <c>tls.operators</c> each commands the cluster.</summary>
-    public static bool AreApart(ClusterConfig config)
-    {
-        ArgumentNullException.ThrowIfNull(config);
-        return config.Tls.Operators.Count > 0;
-    }
+    public static bool AreApart(ClusterConfig config) => config.Tls.Operators.Count > 0;
 
     /// <summary>The role of a certificate.</summary>
-    /// <param name="config">The cluster.</param>
     /// <param name="names">Its common name, and the names and addresses it is good for.</param>
     public static CallerRole Of(ClusterConfig config, IReadOnlyCollection<string> names)
     {
-        ArgumentNullException.ThrowIfNull(config);
         if (!AreApart(config))
         {
             return CallerRole.Member;

@@ -5,7 +5,7 @@ using PgCluster.Engine.Store;
 namespace PgCluster.Engine.Access;
 
 /// <summary>What a client of pgsql-cluster-manager may do, which has neither a certificate nor a token of its lock.</summary>
-public static class PgcmAccess
+internal static class PgcmAccess
 {
     /// <summary>Whether it may call from there.</summary>
     public static bool Admits(AgentConfig config, IPAddress? address) =>

@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>How an agent watches its server and speaks of it.</summary>
-public sealed record AgentConfig
+internal sealed record AgentConfig
 {
     /// <summary>Time between two looks at the server.</summary>
     public TimeSpan ProbeInterval { get; init; } = TimeSpan.FromSeconds(1);

@@ -3,7 +3,7 @@ namespace PgCluster.Engine.Configuration;
 /// <summary>
 /// Which time budget has to fit into which. Each rule is there because of what happens to clients when it does not hold.
 /// </summary>
-public static class BudgetRules
+internal static class BudgetRules
 {
     static readonly Budget ConnectTimeout = new("postgres.connect_timeout", config => config.Postgres.ConnectTimeout);
     static readonly Budget HealthCheckTimeout = new("failover.health_check_timeout", config => config.Failover.HealthCheckTimeout);
@@ -36,11 +36,8 @@ public static class BudgetRules
 
     /// <summary>The rules this configuration breaks; empty when every budget nests.</summary>
     /// <param name="config">Values that are each in range.</param>
-    public static IReadOnlyList<ConfigViolation> Check(ClusterConfig config)
-    {
-        ArgumentNullException.ThrowIfNull(config);
-        return [.. Rules.Select(rule => rule.Check(config)).OfType<ConfigViolation>()];
-    }
+    public static IReadOnlyList<ConfigViolation> Check(ClusterConfig config) =>
+        [.. Rules.Select(rule => rule.Check(config)).OfType<ConfigViolation>()];
 
     sealed record Budget(string Path, Func<ClusterConfig, TimeSpan> Value)
     {

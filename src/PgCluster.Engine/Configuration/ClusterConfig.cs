@@ -4,9 +4,8 @@ namespace PgCluster.Engine.Configuration;
 /// Everything a file, the environment and flags say about one cluster. The initial values are the product's defaults; what each option is
 /// called in a file, and what it may be, is in <see cref="ConfigSchema"/>. Two configurations are equal when every option is.
 /// </summary>
-public sealed record ClusterConfig
+internal sealed record ClusterConfig
 {
-    /// <summary>The cluster's name.</summary>
     public required string Name { get; init; }
 
     /// <summary>What holds the cluster together.</summary>

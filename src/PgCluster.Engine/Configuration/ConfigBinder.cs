@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>Makes a configuration out of what a file, the environment and flags say.</summary>
-public static class ConfigBinder
+internal static class ConfigBinder
 {
     /// <summary>Binds, completes and checks.</summary>
     /// <param name="sources">Where values come from.</param>
@@ -12,7 +12,6 @@ public static class ConfigBinder
     /// </exception>
     public static LoadedConfig Bind(ConfigSources sources)
     {
-        ArgumentNullException.ThrowIfNull(sources);
         var context = new BindContext(sources);
         var file = sources.File is { } written && PgcmFile.IsOne(written) ? PgcmFile.Translate(written, context) : sources.File;
         var entries = (file?.Entries ?? []).ToDictionary(entry => entry.Key, StringComparer.Ordinal);
@@ -115,7 +114,7 @@ public static class ConfigBinder
 }
 
 /// <summary>What a configuration is bound from. Flags go before the environment, that before the file, that before the defaults.</summary>
-public sealed record ConfigSources
+internal sealed record ConfigSources
 {
     /// <summary>The file's contents, ours or in the words of pgsql-cluster-manager; null when there is no file.</summary>
     public ConfigValue.Table? File { get; init; }
@@ -140,4 +139,4 @@ public sealed record ConfigSources
 /// <param name="Config">The values.</param>
 /// <param name="Origins">Where each came from.</param>
 /// <param name="File">The file it was read from; null when none.</param>
-public sealed record LoadedConfig(ClusterConfig Config, ConfigOrigins Origins, string? File);
+internal sealed record LoadedConfig(ClusterConfig Config, ConfigOrigins Origins, string? File);

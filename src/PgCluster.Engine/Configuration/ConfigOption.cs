@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>One option of the configuration: what it is called everywhere, what it may be, and what it is for.</summary>
-public abstract class ConfigOption
+internal abstract class ConfigOption
 {
     /// <summary>What all environment variables of options begin with.</summary>
     public const string EnvironmentPrefix = "PGCLUSTER_";

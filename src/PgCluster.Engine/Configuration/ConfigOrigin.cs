@@ -3,7 +3,7 @@ using System.Globalization;
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>Where a value came from; a later one goes before an earlier one.</summary>
-public enum ConfigSource
+internal enum ConfigSource
 {
     /// <summary>Nobody set it.</summary>
     Default = 0,
@@ -22,7 +22,7 @@ public enum ConfigSource
 /// <param name="Source">The kind of place.</param>
 /// <param name="Name">The file, variable or flag; empty for a default.</param>
 /// <param name="Position">The place in the file.</param>
-public sealed record ConfigOrigin(ConfigSource Source, string Name, SourcePosition Position)
+internal sealed record ConfigOrigin(ConfigSource Source, string Name, SourcePosition Position)
 {
     /// <summary>Of a value nobody set.</summary>
     public static ConfigOrigin Default { get; } = new(ConfigSource.Default, "", default);
@@ -37,7 +37,7 @@ public sealed record ConfigOrigin(ConfigSource Source, string Name, SourcePositi
 }
 
 /// <summary>Where each value of a configuration came from, by path.</summary>
-public sealed class ConfigOrigins
+internal sealed class ConfigOrigins
 {
     readonly Dictionary<string, ConfigOrigin> _origins = new(StringComparer.Ordinal);
 

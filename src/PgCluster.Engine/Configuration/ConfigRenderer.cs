@@ -5,14 +5,13 @@ namespace PgCluster.Engine.Configuration;
 /// <summary>
 /// Writes a configuration as TOML that reads back as the same configuration. Secrets are named by their files and so never in it.
 /// </summary>
-public static class ConfigRenderer
+internal static class ConfigRenderer
 {
     // The first release refuses a file that has these, and a cluster has one file while an upgrade rolls: they are comments until somebody sets them.
     static readonly string[] Later =
         ["tls.operators", "tls.data_loss_operators", "postgres.ca_file", "postgres.authentication", "agent.pgcm_clients", "rejoin.logical_slots", "poolers.ca_file"];
 
     /// <summary>Writes every option.</summary>
-    /// <param name="config">The configuration.</param>
     /// <param name="comments">
     /// True for a comment before each option: what it is for, its unit, its default and, with origins, where it came from.
     /// </param>
@@ -20,7 +19,6 @@ public static class ConfigRenderer
     /// <returns>TOML with LF line ends.</returns>
     public static string Render(ClusterConfig config, bool comments, ConfigOrigins? origins = null)
     {
-        ArgumentNullException.ThrowIfNull(config);
         var toml = new StringBuilder();
         foreach (var section in ConfigSchema.Sections)
         {

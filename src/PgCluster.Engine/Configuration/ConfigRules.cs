@@ -5,13 +5,12 @@ using PgCluster.Engine.Rejoin;
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>What has to hold between options, time budgets apart (<see cref="BudgetRules"/>).</summary>
-public static class ConfigRules
+internal static class ConfigRules
 {
     /// <summary>The rules this configuration breaks; empty when all hold.</summary>
     /// <param name="config">Values that are each well formed.</param>
     public static IReadOnlyList<ConfigViolation> Check(ClusterConfig config)
     {
-        ArgumentNullException.ThrowIfNull(config);
         var (etcd, tls) = (config.Etcd, config.Tls);
         return
         [
@@ -191,4 +190,4 @@ public static class ConfigRules
 /// <summary>Options that are each well formed and do not go together.</summary>
 /// <param name="Paths">The options concerned, for example failover.pause_timeout or nodes[1].name.</param>
 /// <param name="Message">Every option with its value, and what was expected.</param>
-public sealed record ConfigViolation(IReadOnlyList<string> Paths, string Message);
+internal sealed record ConfigViolation(IReadOnlyList<string> Paths, string Message);

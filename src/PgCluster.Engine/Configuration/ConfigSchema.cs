@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Configuration;
 /// The options, once: reading, precedence, defaults, errors and rendering all come from this list. Defaults are the initial values of the
 /// records. An option is added here and in its record, and nowhere else.
 /// </summary>
-public static class ConfigSchema
+internal static class ConfigSchema
 {
     static readonly TimeSpan OneSecond = TimeSpan.FromSeconds(1);
 

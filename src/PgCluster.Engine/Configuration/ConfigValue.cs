@@ -3,11 +3,11 @@ namespace PgCluster.Engine.Configuration;
 /// <summary>A place in a configuration file.</summary>
 /// <param name="Line">From 1.</param>
 /// <param name="Column">From 1, in characters.</param>
-public readonly record struct SourcePosition(int Line, int Column);
+internal readonly record struct SourcePosition(int Line, int Column);
 
 /// <summary>A value of a configuration file with the place it was written at: TOML's types.</summary>
 /// <param name="Position">Where the value begins.</param>
-public abstract record ConfigValue(SourcePosition Position)
+internal abstract record ConfigValue(SourcePosition Position)
 {
     /// <summary>A string.</summary>
     public sealed record Text(string Value, SourcePosition Position) : ConfigValue(Position);
@@ -44,4 +44,4 @@ public abstract record ConfigValue(SourcePosition Position)
 /// <param name="Key">The key, unquoted.</param>
 /// <param name="KeyPosition">Where the key begins.</param>
 /// <param name="Value">The value.</param>
-public sealed record ConfigEntry(string Key, SourcePosition KeyPosition, ConfigValue Value);
+internal sealed record ConfigEntry(string Key, SourcePosition KeyPosition, ConfigValue Value);

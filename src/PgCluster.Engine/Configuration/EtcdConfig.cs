@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>How to reach etcd, and what the keys are called.</summary>
-public sealed record EtcdConfig
+internal sealed record EtcdConfig
 {
     /// <summary>Base addresses of the members, http or https, without a slash at the end.</summary>
     public ConfigList<string> Endpoints { get; init; } = ["http://127.0.0.1:2379"];
@@ -42,6 +42,5 @@ public sealed record EtcdConfig
     public string PrimaryKey { get; init; } = "/master";
 
     /// <summary>The prefix of a cluster whose configuration names none.</summary>
-    /// <param name="cluster">The cluster's name.</param>
     public static string DefaultNamespace(string cluster) => "/pgcluster/" + cluster;
 }

@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>The budgets and limits of a failover. How the budgets nest is in <see cref="BudgetRules"/>.</summary>
-public sealed record FailoverConfig
+internal sealed record FailoverConfig
 {
     /// <summary>What the agents do when the primary is gone.</summary>
     public FailoverMode Mode { get; init; } = FailoverMode.Automatic;
@@ -50,7 +50,7 @@ public sealed record FailoverConfig
 }
 
 /// <summary>What the agents do when the primary is gone.</summary>
-public enum FailoverMode
+internal enum FailoverMode
 {
     /// <summary>They replace it.</summary>
     Automatic = 0,
@@ -63,7 +63,7 @@ public enum FailoverMode
 }
 
 /// <summary>What is done when the primary's PostgreSQL dies and its agent lives.</summary>
-public enum CrashPolicy
+internal enum CrashPolicy
 {
     /// <summary>Hand over when a synchronous standby has every acknowledged commit, else restart in place.</summary>
     Automatic = 0,

@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Configuration;
 /// <summary>A host and a TCP port. The text form has an IPv6 address in brackets.</summary>
 /// <param name="Host">Host name or address; an IPv6 address without brackets.</param>
 /// <param name="Port">1 to 65535.</param>
-public sealed record HostPort(string Host, int Port)
+internal sealed record HostPort(string Host, int Port)
 {
     /// <summary>Reads host:port.</summary>
     /// <param name="text">For example pg01:8432, 10.0.0.1:8432 or [::1]:8432.</param>
@@ -19,7 +19,6 @@ public sealed record HostPort(string Host, int Port)
     /// <param name="text">For example pg01:8432, 10.0.0.1:8432 or [::1]:8432.</param>
     public static HostPort? TryParse(string text)
     {
-        ArgumentNullException.ThrowIfNull(text);
         var colon = text.LastIndexOf(':');
         if (colon <= 0
             || !int.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var port)
@@ -42,7 +41,6 @@ public sealed record HostPort(string Host, int Port)
     /// <param name="text">The text to look at.</param>
     public static bool IsHost(string text)
     {
-        ArgumentNullException.ThrowIfNull(text);
         if (text.Contains(':', StringComparison.Ordinal))
         {
             return IsIPv6(text);
@@ -58,7 +56,6 @@ public sealed record HostPort(string Host, int Port)
     /// <param name="port">The number to look at.</param>
     public static bool IsPort(long port) => port is >= 1 and <= 65535;
 
-    /// <inheritdoc />
     public override string ToString() =>
         string.Create(CultureInfo.InvariantCulture, $"{(Host.Contains(':', StringComparison.Ordinal) ? $"[{Host}]" : Host)}:{Port}");
 

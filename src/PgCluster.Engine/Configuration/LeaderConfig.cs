@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>The leader's lease: how soon the loss of a node is noticed.</summary>
-public sealed record LeaderConfig
+internal sealed record LeaderConfig
 {
     /// <summary>Length of the lease: how long after a leader's host is gone somebody else may take over.</summary>
     public TimeSpan Ttl { get; init; } = TimeSpan.FromSeconds(10);
@@ -17,7 +17,7 @@ public sealed record LeaderConfig
 }
 
 /// <summary>Whether a hardware watchdog resets the machine of a leader that nothing else can stop in time.</summary>
-public enum WatchdogMode
+internal enum WatchdogMode
 {
     /// <summary>No device is touched.</summary>
     Off = 0,

@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>One PostgreSQL server and its agent.</summary>
-public sealed record NodeConfig
+internal sealed record NodeConfig
 {
     /// <summary>Port of the agents' API where nobody says otherwise.</summary>
     public const int UsualAgentPort = 8432;

@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>How an agent asks Pacemaker, where that is the cluster's manager.</summary>
-public sealed record PacemakerConfig
+internal sealed record PacemakerConfig
 {
     /// <summary>The primitive or the clone that is PostgreSQL; empty where Pacemaker runs only one.</summary>
     public string Resource { get; init; } = "";

@@ -1,9 +1,8 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>One PgBouncer and the process that keeps its pauses.</summary>
-public sealed record PoolerConfig
+internal sealed record PoolerConfig
 {
-    /// <summary>The pooler's name.</summary>
     public required string Name { get; init; }
 
     /// <summary>Host name or address its clients use.</summary>
@@ -41,7 +40,7 @@ public sealed record PoolerConfig
 }
 
 /// <summary>How a proxy follows the primary.</summary>
-public sealed record ProxyConfig
+internal sealed record ProxyConfig
 {
     /// <summary>Time between two reads of the primary's key, beside the watch.</summary>
     public TimeSpan PollInterval { get; init; } = TimeSpan.FromMinutes(1);

@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>How another node's server may ask for a password.</summary>
-public enum ServerAuthentication
+internal enum ServerAuthentication
 {
     /// <summary>Not in clear text, unless its certificate has proven who it is.</summary>
     Hashed,
@@ -14,7 +14,7 @@ public enum ServerAuthentication
 }
 
 /// <summary>What all PostgreSQL servers of the cluster have in common.</summary>
-public sealed record PostgresConfig
+internal sealed record PostgresConfig
 {
     /// <summary>Directory of pg_ctl and its siblings; empty to look for it.</summary>
     public string BinDirectory { get; init; } = "";

@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>What an agent may do by itself to bring its node back as a standby.</summary>
-public sealed record RejoinConfig
+internal sealed record RejoinConfig
 {
     /// <summary>True when WAL that only this node has may be taken back (pg_rewind).</summary>
     public bool Rewind { get; init; } = true;

@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>How many nodes are to have which role, and how often the leader looks whether they have.</summary>
-public sealed record RolesConfig
+internal sealed record RolesConfig
 {
     /// <summary>How many voters there are to be: the primary and the standbys that commits may wait for.</summary>
     public int Voters { get; init; } = 3;

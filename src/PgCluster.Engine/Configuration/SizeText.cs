@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Configuration;
 /// Sizes in bytes: a number, or a number with B, KiB, MiB, GiB or TiB. MB is refused: PostgreSQL means 1048576 by it and everybody else
 /// 1000000.
 /// </summary>
-public static class SizeText
+internal static class SizeText
 {
     static readonly (string Unit, int Shift)[] Units = [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10), ("B", 0), ("", 0)];
 
@@ -14,7 +14,6 @@ public static class SizeText
     /// <param name="text">For example 16MiB or 1048576.</param>
     public static long? TryParse(string text)
     {
-        ArgumentNullException.ThrowIfNull(text);
         var (unit, shift) = Units.First(entry => text.EndsWith(entry.Unit, StringComparison.Ordinal));
         var number = text.AsSpan(0, text.Length - unit.Length).TrimEnd(' ');
         return long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count <= long.MaxValue >> shift

@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>The synchronous policy that the leader maintains.</summary>
-public sealed record SynchronousConfig
+internal sealed record SynchronousConfig
 {
     /// <summary>What commits wait for, and what gives way.</summary>
     public SynchronousMode Mode { get; init; } = SynchronousMode.Manual;
@@ -17,7 +17,7 @@ public sealed record SynchronousConfig
 }
 
 /// <summary>Which standbys are named.</summary>
-public enum SynchronousMethod
+internal enum SynchronousMethod
 {
     /// <summary>Every one that may be; whichever are the quickest acknowledge a commit.</summary>
     Any = 0,

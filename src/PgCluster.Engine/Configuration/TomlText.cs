@@ -4,13 +4,12 @@ using System.Text;
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>Text as TOML writes it.</summary>
-public static class TomlText
+internal static class TomlText
 {
     /// <summary>A basic string: in double quotes, on one line, control characters escaped.</summary>
     /// <param name="text">Any text.</param>
     public static string Quote(string text)
     {
-        ArgumentNullException.ThrowIfNull(text);
         var quoted = new StringBuilder(text.Length + 2).Append('"');
         foreach (var c in text)
         {

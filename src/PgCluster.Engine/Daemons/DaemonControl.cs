@@ -4,7 +4,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Daemons;
 
 /// <summary>Tells daemons what to do, and waits for what becomes of it.</summary>
-public sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer, TimeProvider time)
+internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer, TimeProvider time)
 {
     /// <summary>Longest wait for a successor: for its start, for the work that has to end, and for the takeover.</summary>
     public static readonly TimeSpan ToReplace = TimeSpan.FromMinutes(2);
@@ -13,9 +13,7 @@ public sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer, 
     private static readonly TimeSpan ToAnswer = TimeSpan.FromSeconds(5);
 
     /// <summary>Lets a daemon start one that follows it, or shows that it could.</summary>
-    /// <param name="sighting">The daemon.</param>
     /// <param name="order">Upgrade or rehearse.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>The process that was started: <see cref="DaemonState.Running"/> after an upgrade, <see cref="DaemonState.Rehearsed"/> after a rehearsal.</returns>
     /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: it came to nothing, and the daemon goes on.</exception>
     public async Task<ClusterDaemon> StartSuccessorAsync(SeenDaemon sighting, DaemonOrder order, CancellationToken cancellationToken)
@@ -86,13 +84,12 @@ public sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer, 
     public async Task<DaemonRehearsal> RehearseAsync(ClusterDaemon daemon, CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
-        using var budget = new CancellationTokenSource(ToReplace, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(ToReplace, time, cancellationToken);
         DaemonRehearsal Result(bool succeeded, string version, string detail) =>
             new(daemon.Cluster, daemon.Name, daemon.Machine, succeeded, daemon.Version, version, time.GetElapsedTime(began).TotalMilliseconds, detail);
         try
         {
-            var successor = await StartSuccessorAsync(await FindAsync(daemon, either.Token).ConfigureAwait(false), new DaemonOrder(DaemonOrderKind.Rehearse), either.Token).ConfigureAwait(false);
+            var successor = await StartSuccessorAsync(await FindAsync(daemon, budget.Token).ConfigureAwait(false), new DaemonOrder(DaemonOrderKind.Rehearse), budget.Token).ConfigureAwait(false);
             return Result(true, successor.Version, $"it could take over {(successor.Listeners.Count > 0 ? string.Join(", ", successor.Listeners) : "what there is")}");
         }
         catch (PgClusterException e)
@@ -106,20 +103,18 @@ public sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer, 
     }
 
     /// <summary>Lets a daemon end, and returns when it has.</summary>
-    /// <param name="daemon">The daemon.</param>
     /// <param name="drain">How long what its clients have begun may go on; null to end it as a SIGTERM does.</param>
     /// <param name="timeout">How long it may take to end after that.</param>
     /// <param name="cancellationToken">Ends the wait; the daemon ends all the same.</param>
     /// <exception cref="PgClusterException">It was not told; <see cref="Reason.StepTimeout"/>: it was, and has not ended in time.</exception>
     public async Task StopAsync(ClusterDaemon daemon, TimeSpan? drain, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource((drain ?? TimeSpan.Zero) + timeout, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit((drain ?? TimeSpan.Zero) + timeout, time, cancellationToken);
         try
         {
-            var sighting = await FindAsync(daemon, either.Token).ConfigureAwait(false);
-            await peers.Daemons(sighting.Keeper).OrderAsync(sighting.Daemon, drain is null ? new DaemonOrder(DaemonOrderKind.Stop) : new DaemonOrder(DaemonOrderKind.Drain, drain), either.Token).ConfigureAwait(false);
-            await UntilEndedAsync(sighting.Daemon, either.Token).ConfigureAwait(false);
+            var sighting = await FindAsync(daemon, budget.Token).ConfigureAwait(false);
+            await peers.Daemons(sighting.Keeper).OrderAsync(sighting.Daemon, drain is null ? new DaemonOrder(DaemonOrderKind.Stop) : new DaemonOrder(DaemonOrderKind.Drain, drain), budget.Token).ConfigureAwait(false);
+            await UntilEndedAsync(sighting.Daemon, budget.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {

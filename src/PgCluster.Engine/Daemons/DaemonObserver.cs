@@ -4,7 +4,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Daemons;
 
 /// <summary>Asks every agent, and every proxy that can be asked, for the daemons of its machine.</summary>
-public sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, TimeProvider time)
+internal sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
     /// <summary>Whom it asks, each address once.</summary>
     private readonly string[] _keepers = [.. config.Nodes.Select(n => n.Agent.ToString()).Concat(config.Poolers.Select(p => p.Keeper.ToString())).Distinct(StringComparer.Ordinal)];
@@ -24,11 +24,10 @@ public sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, Ti
 
     private async Task<(string Keeper, IReadOnlyList<ClusterDaemon> Daemons, PgClusterException? Error)> AskAsync(string keeper, CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(config.Failover.HealthCheckTimeout, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
         try
         {
-            return (keeper, await peers.Daemons(keeper).ListAsync(either.Token).ConfigureAwait(false), null);
+            return (keeper, await peers.Daemons(keeper).ListAsync(budget.Token).ConfigureAwait(false), null);
         }
         catch (PgClusterException e)
         {
@@ -44,7 +43,7 @@ public sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, Ti
 /// <summary>The daemons of a cluster, as far as anybody tells of them.</summary>
 /// <param name="Sightings">Each once, by machine and name.</param>
 /// <param name="Silent">Who did not answer, and why.</param>
-public sealed record DaemonList(IReadOnlyList<SeenDaemon> Sightings, IReadOnlyList<PgClusterException> Silent)
+internal sealed record DaemonList(IReadOnlyList<SeenDaemon> Sightings, IReadOnlyList<PgClusterException> Silent)
 {
     /// <summary>Those that can be told something: what is left of others is not among them.</summary>
     public IReadOnlyList<SeenDaemon> AtWork => [.. Sightings.Where(s => s.Daemon.State == DaemonState.Running)];
@@ -54,6 +53,5 @@ public sealed record DaemonList(IReadOnlyList<SeenDaemon> Sightings, IReadOnlyLi
 }
 
 /// <summary>A daemon, and who can tell it something.</summary>
-/// <param name="Daemon">The daemon.</param>
 /// <param name="Keeper">A keeper on its machine.</param>
-public sealed record SeenDaemon(ClusterDaemon Daemon, string Keeper);
+internal sealed record SeenDaemon(ClusterDaemon Daemon, string Keeper);

@@ -6,9 +6,8 @@ namespace PgCluster.Engine.Daemons;
 /// <summary>What a daemon is told to do.</summary>
 /// <param name="Kind">What.</param>
 /// <param name="DrainTimeout">How long connections of the one that ends may go on; null for its agent.drain_timeout.</param>
-public sealed record DaemonOrder(DaemonOrderKind Kind, TimeSpan? DrainTimeout = null)
+internal sealed record DaemonOrder(DaemonOrderKind Kind, TimeSpan? DrainTimeout = null)
 {
-    /// <summary>As JSON.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.DaemonOrder);
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
@@ -16,7 +15,7 @@ public sealed record DaemonOrder(DaemonOrderKind Kind, TimeSpan? DrainTimeout = 
 }
 
 /// <summary>What a daemon can be told.</summary>
-public enum DaemonOrderKind
+internal enum DaemonOrderKind
 {
     /// <summary>To start the one that follows it, by its own program and arguments.</summary>
     Upgrade = 0,
@@ -32,12 +31,11 @@ public enum DaemonOrderKind
 }
 
 /// <summary>Whether a daemon may be told something. Pure.</summary>
-public static class DaemonOrderRule
+internal static class DaemonOrderRule
 {
     /// <summary>Why not; null when it may.</summary>
     public static PgClusterException? Refusal(ClusterDaemon daemon, DaemonOrderKind kind)
     {
-        ArgumentNullException.ThrowIfNull(daemon);
         var who = string.Create(CultureInfo.InvariantCulture, $"{daemon.Name} (pid {daemon.Pid} on {daemon.Machine})");
         return (daemon, kind) switch
         {

@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Daemons;
 /// Decides which daemons are followed by new processes, and in which order: every one is rehearsed before the first is followed; proxies and observers come first, then the agents of standbys, and the primary's
 /// last, when everything else has shown that the new version works. Pure.
 /// </summary>
-public static class DaemonUpgradeChecks
+internal static class DaemonUpgradeChecks
 {
     public static (OperationPlan Plan, ClusterDaemon[] InOrder) Assess(ClusterView view, DaemonList census, DaemonUpgradeRequest request)
     {

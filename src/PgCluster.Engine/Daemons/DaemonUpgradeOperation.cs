@@ -5,7 +5,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Daemons;
 
 /// <summary>Replaces daemons by new processes, and goes no further than to the first that is not replaced: that one goes on.</summary>
-public sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgradeRequest request) : ClusterOperation(cluster, request.Why, request.Actor)
+internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgradeRequest request) : ClusterOperation(cluster, request.Why, request.Actor)
 {
     private static readonly TimeSpan ToEnd = TimeSpan.FromSeconds(30);
 

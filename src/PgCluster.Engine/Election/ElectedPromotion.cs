@@ -9,8 +9,6 @@ namespace PgCluster.Engine.Election;
 
 /// <summary>What the winner of an election does: clients wait, it takes the leadership, is promoted and published, clients go on.</summary>
 /// <param name="contacts">The keepers of the poolers.</param>
-/// <param name="config">The cluster.</param>
-/// <param name="time">The clock.</param>
 /// <param name="self">The winner.</param>
 /// <param name="began">When the election began.</param>
 /// <param name="clock">The same as a timestamp.</param>

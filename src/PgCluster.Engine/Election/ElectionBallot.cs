@@ -11,7 +11,7 @@ namespace PgCluster.Engine.Election;
 /// One look at who may lead next: what the store says, the votes of all agents, and the verdict. Whoever wins takes the leadership only if the store still
 /// says what it said here.
 /// </summary>
-public sealed class ElectionBallot(ClusterState state)
+internal sealed class ElectionBallot(ClusterState state)
 {
     // A node that is slow must not hold up a takeover that needs nothing of it.
     private static readonly TimeSpan GraceForTheRest = TimeSpan.FromMilliseconds(250);
@@ -44,26 +44,23 @@ public sealed class ElectionBallot(ClusterState state)
     }
 
     /// <summary>Asks every agent for its vote, all at once, and decides.</summary>
-    /// <param name="config">The cluster.</param>
     /// <param name="ask">Asks one node.</param>
     /// <param name="lost">A node that is not asked, because this is about its loss; null for none.</param>
     /// <param name="isHealthy">The observers' verdict on a node; null when there is none.</param>
     /// <param name="time">The clock of the budgets.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     public async Task<ElectionVerdict> VoteAsync(
         ClusterConfig config, Func<NodeConfig, CancellationToken, Task<NodeReport>> ask, string? lost, Func<string, bool?> isHealthy, TimeProvider time,
         CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(config.Failover.HealthCheckTimeout, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
-        var asked = config.Nodes.Select(n => (Node: n, Answer: n.Name == lost ? Task.FromResult<(NodeReport? Report, string Silence)>((null, "it leads now, and this is about its loss")) : AskAsync(n, ask, either.Token))).ToArray();
+        using var budget = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
+        var asked = config.Nodes.Select(n => (Node: n, Answer: n.Name == lost ? Task.FromResult<(NodeReport? Report, string Silence)>((null, "it leads now, and this is about its loss")) : AskAsync(n, ask, budget.Token))).ToArray();
 
         // Nothing that a lost leader or a node that all observers miss could say is worth waiting for, except of one that nobody but itself may follow.
         var needed = Task.WhenAll(asked.Where(a => a.Node.Name == LastLeader?.Node ? LastLeader.MayStillRun : isHealthy(a.Node.Name) != false).Select(a => a.Answer));
         var first = await Task.WhenAny(needed, EnoughAsync()).ConfigureAwait(false);
         if (first != needed)
         {
-            await Task.WhenAny(needed, Task.Delay(GraceForTheRest, time, either.Token)).ConfigureAwait(false);
+            await Task.WhenAny(needed, Task.Delay(GraceForTheRest, time, budget.Token)).ConfigureAwait(false);
         }
 
         cancellationToken.ThrowIfCancellationRequested();

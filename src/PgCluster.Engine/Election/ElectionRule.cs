@@ -16,12 +16,11 @@ namespace PgCluster.Engine.Election;
 /// soon as R + W > N: so there is none, and no more can come to be, also when the last leader still runs. Where a policy has only just replaced another,
 /// both have to be met, because a commit may have been acknowledged under either.
 /// </remarks>
-public static class ElectionRule
+internal static class ElectionRule
 {
     /// <summary>Decides.</summary>
     public static ElectionVerdict Decide(ElectionSituation situation)
     {
-        ArgumentNullException.ThrowIfNull(situation);
         var newest = situation.Nodes.Select(n => n.Vote).Where(IsStandby).Select(v => v!.Timeline).DefaultIfEmpty().Max();
         var judged = situation.Nodes.Select(n => (Node: n, Against: Against(n, situation, newest))).ToArray();
         var ranked = judged.Where(j => j.Against.Count == 0).Select(j => j.Node)
@@ -177,14 +176,13 @@ public static class ElectionRule
 }
 
 /// <summary>A node as an election sees it.</summary>
-/// <param name="Name">The node.</param>
 /// <param name="FailureDomain">Rack, zone or site.</param>
 /// <param name="Weight">Preference among equals.</param>
 /// <param name="Vote">What its agent said it has, after it took the server off its upstream; null when it did not answer.</param>
 /// <param name="Silence">Why there is no vote.</param>
 /// <param name="Barred">What an administrator has against it, for example that it is marked no_failover; null when nothing.</param>
 /// <param name="Healthy">The observers' verdict; null when there is none.</param>
-public sealed record ElectionNode(
+internal sealed record ElectionNode(
     string Name, string FailureDomain, int Weight, PostgresStatus? Vote, string Silence = "", string? Barred = null, bool? Healthy = null);
 
 /// <summary>Everything an election is decided by.</summary>
@@ -192,7 +190,7 @@ public sealed record ElectionNode(
 /// <param name="LastLeader">Who led last; null when nobody ever did.</param>
 /// <param name="Synchronous">The synchronous policy the last leader ran under; null when none is recorded.</param>
 /// <param name="MaxLag">Most bytes of WAL that a takeover may lose while no commit waits for a standby.</param>
-public sealed record ElectionSituation(
+internal sealed record ElectionSituation(
     IReadOnlyList<ElectionNode> Nodes, LastLeader? LastLeader, SynchronousPolicyRecord? Synchronous, long MaxLag);
 
 /// <summary>What an election came to.</summary>
@@ -200,4 +198,4 @@ public sealed record ElectionSituation(
 /// <param name="Candidates">Every node, the best first, with what speaks for or against it.</param>
 /// <param name="Vouched">True when the winner is known to have every acknowledged commit.</param>
 /// <param name="Evidence">Why, in words.</param>
-public sealed record ElectionVerdict(string? Winner, IReadOnlyList<CandidateVerdict> Candidates, bool Vouched, string Evidence);
+internal sealed record ElectionVerdict(string? Winner, IReadOnlyList<CandidateVerdict> Candidates, bool Vouched, string Evidence);

@@ -16,7 +16,7 @@ namespace PgCluster.Engine.Events;
 /// records. One caller at a time.
 /// </summary>
 /// <param name="config">The cluster as its file has it; the members in the store are laid over it.</param>
-public sealed class ClusterEventTranslator(ClusterConfig config)
+internal sealed class ClusterEventTranslator(ClusterConfig config)
 {
     private readonly Dictionary<string, StoreEntry> _members = new(StringComparer.Ordinal);
     private readonly string _primaryKey = config.Etcd.PrimaryKey;
@@ -43,7 +43,6 @@ public sealed class ClusterEventTranslator(ClusterConfig config)
     /// <param name="now">The moment.</param>
     public ClusterEvent Begin(StoreRange everything, DateTimeOffset now)
     {
-        ArgumentNullException.ThrowIfNull(everything);
         _now = now;
         foreach (var entry in everything.Entries)
         {
@@ -67,7 +66,6 @@ public sealed class ClusterEventTranslator(ClusterConfig config)
     /// <summary>What a change of the store means; often nothing. A gap is to be followed by <see cref="Resume"/>.</summary>
     public IReadOnlyList<ClusterEvent> Take(StoreEvent change, DateTimeOffset now)
     {
-        ArgumentNullException.ThrowIfNull(change);
         _now = now;
         if (change is not StoreEvent.Gap)
         {
@@ -107,7 +105,6 @@ public sealed class ClusterEventTranslator(ClusterConfig config)
     /// <summary>After a gap, or whenever everything was read again: what differs from what is known, as if each difference had just happened.</summary>
     public IReadOnlyList<ClusterEvent> Resume(StoreRange everything, DateTimeOffset now)
     {
-        ArgumentNullException.ThrowIfNull(everything);
         _now = now;
         _listed = Math.Max(_listed, everything.Revision);
         foreach (var gone in _known.Keys.Except(everything.Entries.Select(e => e.Key), StringComparer.Ordinal).Order(StringComparer.Ordinal).ToArray())
@@ -136,7 +133,6 @@ public sealed class ClusterEventTranslator(ClusterConfig config)
     /// <summary>What the observers agree on now; the first time it is only noted.</summary>
     public IReadOnlyList<ClusterEvent> Look(ConsensusView consensus, DateTimeOffset now)
     {
-        ArgumentNullException.ThrowIfNull(consensus);
         _now = now;
         foreach (var verdict in consensus.Verdicts)
         {

@@ -9,10 +9,8 @@ namespace PgCluster.Engine.Events;
 /// <summary>
 /// Everything that happens to a cluster, from one watch on all its keys. Survives the store's restarts; meanwhile what the observers agree on ages until it is Unknown.
 /// </summary>
-/// <param name="store">The store.</param>
 /// <param name="config">The cluster as its file has it; the members in the store are laid over it.</param>
-/// <param name="time">The clock.</param>
-public sealed class ClusterWatch(IClusterStore store, ClusterConfig config, TimeProvider time)
+internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, TimeProvider time)
 {
     private readonly ClusterEventTranslator _translator = new(config);
     private readonly VoteLedger _votes = new(time);

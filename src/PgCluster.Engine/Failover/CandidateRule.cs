@@ -9,7 +9,7 @@ namespace PgCluster.Engine.Failover;
 /// Who may take over, and in which order. Planned: a standby that runs, streams from the primary and is caught up within the limit. Forced: a standby
 /// that runs, whatever it streams from. The order is <see cref="NodePreference"/>'s; WAL is at stake in a forced one only.
 /// </summary>
-public static class CandidateRule
+internal static class CandidateRule
 {
     /// <summary>Judges every node, the best first.</summary>
     /// <param name="nodes">All nodes.</param>

@@ -8,12 +8,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Failover;
 
 /// <summary>Whether the promotion of a node can lose acknowledged commits, and whether the one who asks may accept that.</summary>
-/// <param name="store">The store.</param>
-/// <param name="peers">The agents.</param>
-/// <param name="config">The cluster.</param>
-/// <param name="time">The clock.</param>
-/// <param name="target">The node.</param>
-public sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time, string target)
+internal sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time, string target)
 {
     private const string Remedy = "bring the missing standbys back, or use a certificate of tls.data_loss_operators or of one of the cluster's hosts";
 
@@ -51,8 +46,7 @@ public sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Clus
     internal async Task<string?> FindRiskAsync(PostgresStatus server, string? old, CancellationToken cancellationToken)
     {
         var policy = await store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false);
-        using var budget = new CancellationTokenSource(config.Failover.HealthCheckTimeout / 2, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(config.Failover.HealthCheckTimeout / 2, time, cancellationToken);
         var others = await Task.WhenAll(config.Nodes
             .Where(n => n.Name != target && policy?.InForce.Any(p => p.Standbys.Contains(n.Name)) == true)
             .Select(n => AskAsync(n.Name))).ConfigureAwait(false);
@@ -63,7 +57,7 @@ public sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Clus
         {
             try
             {
-                return (name, (await peers.Node(name).GetStatusAsync(linked.Token).ConfigureAwait(false)).Postgres);
+                return (name, (await peers.Node(name).GetStatusAsync(budget.Token).ConfigureAwait(false)).Postgres);
             }
             catch (Exception e) when (e is PgClusterException or OperationCanceledException)
             {

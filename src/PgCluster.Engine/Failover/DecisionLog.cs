@@ -5,18 +5,16 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Failover;
 
 /// <summary>The compare-and-put on the operation's decision: whoever comes first decides, everybody else learns what was decided.</summary>
-public static class DecisionLog
+internal static class DecisionLog
 {
     /// <summary>
     /// Decides operation <paramref name="id"/> unless that was done, and returns the decision that stands. Reads before it writes, so an answer that was
     /// lost on the way is found again by asking once more.
     /// </summary>
-    /// <param name="store">The store.</param>
     /// <param name="id">The operation.</param>
     /// <param name="state">The decision wanted.</param>
     /// <param name="timeline">Timeline to record; 0 to keep the one there.</param>
     /// <param name="conditions">What must hold besides, for example that the lock is still the caller's.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.PlanStale"/> when another operation has begun since; <see cref="Reason.LockLost"/> when a condition did not hold.
     /// </exception>
@@ -56,7 +54,7 @@ public static class DecisionLog
 }
 
 /// <summary>How far the cluster's current operation has been decided.</summary>
-public enum DecisionState
+internal enum DecisionState
 {
     /// <summary>Under way; the old primary may still come back.</summary>
     Running = 0,
@@ -78,7 +76,7 @@ public enum DecisionState
 /// <param name="From">The primary before; null when there was none.</param>
 /// <param name="Target">The node that takes over.</param>
 /// <param name="Timeline">The target's timeline since its promotion; 0 before.</param>
-public sealed record OperationDecision(string Id, DecisionState State, string? From, string Target, int Timeline = 0)
+internal sealed record OperationDecision(string Id, DecisionState State, string? From, string Target, int Timeline = 0)
 {
     /// <summary>As JSON, as it stands in the store.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.OperationDecision);

@@ -12,7 +12,7 @@ namespace PgCluster.Engine.Failover;
 /// Decides whether a failover may run, and to which node. Pure: everything it knows is in the view. A healthy primary makes a planned failover, a
 /// primary that is gone a forced one.
 /// </summary>
-public static class FailoverChecks
+internal static class FailoverChecks
 {
     /// <summary>Name of the check that says that clients have left the cluster; a plan without it is for one that they use.</summary>
     internal const string ClientsElsewhere = "ClientsElsewhere";

@@ -14,7 +14,7 @@ namespace PgCluster.Engine.Failover;
 /// What every failover does around the move itself: it looks once more, pauses the poolers and leads them to the new primary.
 /// <see cref="NativeFailover"/> and <see cref="PacemakerFailover"/> each have their list of steps.
 /// </summary>
-public abstract class FailoverOperation(ClusterScope cluster, FailoverRequest request) : ClusterOperation(cluster, request.Why, request.Actor)
+internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest request) : ClusterOperation(cluster, request.Why, request.Actor)
 {
     // The poolers that lead to the target; false for one that somebody else has paused.
     private readonly ConcurrentDictionary<string, bool> _resumed = new(StringComparer.Ordinal);

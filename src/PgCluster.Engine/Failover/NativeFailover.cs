@@ -172,11 +172,10 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     private async Task<string> CascadeAsync(string[] nodes, CancellationToken cancellationToken)
     {
         // It only makes the gap shorter: a standby that cannot cascade soon follows after the promotion like any other.
-        using var budget = new CancellationTokenSource(Options.FollowTimeout / 6, Time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(Options.FollowTimeout / 6, Time, cancellationToken);
         try
         {
-            return await FollowAsync(nodes, Target.Name, linked.Token).ConfigureAwait(false);
+            return await FollowAsync(nodes, Target.Name, budget.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {

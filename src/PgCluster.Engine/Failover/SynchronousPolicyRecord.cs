@@ -17,7 +17,7 @@ namespace PgCluster.Engine.Failover;
 /// The policy before, while commits that only it vouches for may still have to be found: it holds beside this one, until the standbys of this one have been
 /// seen to have everything up to the change. Null when there is none.
 /// </param>
-public sealed partial record SynchronousPolicyRecord(string Primary, int Timeline, int Count, IReadOnlyList<string> Standbys, SynchronousPolicyRecord? Previous = null)
+internal sealed partial record SynchronousPolicyRecord(string Primary, int Timeline, int Count, IReadOnlyList<string> Standbys, SynchronousPolicyRecord? Previous = null)
 {
     /// <summary>How many of the named standbys must be asked so that one of them has every acknowledged commit; 0 when nothing vouches.</summary>
     public int NeededToVouch => Count == 0 || Standbys.Contains("*") ? 0 : Standbys.Count - Count + 1;

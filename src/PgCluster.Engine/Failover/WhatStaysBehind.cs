@@ -10,10 +10,8 @@ internal static class WhatStaysBehind
     private const int Named = 10;
 
     /// <summary>The checks of a planned failover.</summary>
-    /// <param name="view">The cluster.</param>
     /// <param name="primary">The primary.</param>
     /// <param name="target">Who is to take over; null when nobody may.</param>
-    /// <param name="request">What was asked.</param>
     internal static IEnumerable<PreflightCheck> Checks(ClusterView view, NodeObservation primary, string? target, FailoverRequest request)
     {
         yield return Slots(primary, view.Nodes.FirstOrDefault(n => n.Name == target), request);

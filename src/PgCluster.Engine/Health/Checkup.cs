@@ -12,7 +12,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Health;
 
 /// <summary>Says what is wrong with a cluster, and what is not wrong yet: each check with what was seen and what to do about it.</summary>
-public static class Checkup
+internal static class Checkup
 {
     /// <summary>How far a clock may be off.</summary>
     public static readonly TimeSpan ClockLimit = TimeSpan.FromSeconds(1);
@@ -24,11 +24,8 @@ public static class Checkup
     private const double NearlyFull = 0.8;
 
     /// <summary>Every check.</summary>
-    public static IReadOnlyList<PreflightCheck> Run(CheckupFacts facts)
-    {
-        ArgumentNullException.ThrowIfNull(facts);
-        return [.. Store(facts.View.Store), .. Agents(facts.View), .. Primary(facts), .. Standbys(facts.View), .. Agreement(facts), .. Clocks(facts), .. Automation(facts), .. AccessCheckup.Run(facts.Config, facts.OpenFiles), .. Servers(facts), .. PoolerCheckup.Run(facts)];
-    }
+    public static IReadOnlyList<PreflightCheck> Run(CheckupFacts facts) =>
+        [.. Store(facts.View.Store), .. Agents(facts.View), .. Primary(facts), .. Standbys(facts.View), .. Agreement(facts), .. Clocks(facts), .. Automation(facts), .. AccessCheckup.Run(facts.Config, facts.OpenFiles), .. Servers(facts), .. PoolerCheckup.Run(facts)];
 
     /// <summary>True when nothing failed; warnings are for people.</summary>
     public static bool IsSound(IEnumerable<PreflightCheck> checks) => checks.All(c => c.Status != CheckStatus.Failed);

@@ -5,9 +5,8 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Health;
 
 /// <summary>Everything a checkup looks at. What could not be had is null and shows as a warning or a failure of its own.</summary>
-public sealed record CheckupFacts
+internal sealed record CheckupFacts
 {
-    /// <summary>The configuration.</summary>
     public required ClusterConfig Config { get; init; }
 
     /// <summary>The cluster as this caller sees it.</summary>

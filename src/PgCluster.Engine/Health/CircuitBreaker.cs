@@ -4,7 +4,7 @@ namespace PgCluster.Engine.Health;
 /// Counts errors for each node and kind within a sliding window. A node with as many as the threshold is avoided until they have left the window. Keeps at most
 /// that many moments a node and kind. Safe for any number of threads.
 /// </summary>
-public sealed class CircuitBreaker
+internal sealed class CircuitBreaker
 {
     private readonly TimeSpan _window;
     private readonly int _threshold;
@@ -16,7 +16,6 @@ public sealed class CircuitBreaker
     /// <summary>Makes a breaker that has seen nothing.</summary>
     /// <param name="window">How long an error counts.</param>
     /// <param name="threshold">How many open it.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="stopped">Once cancelled, errors are ignored and no node is avoided any more.</param>
     public CircuitBreaker(TimeSpan window, int threshold, TimeProvider time, CancellationToken stopped = default)
     {
@@ -86,7 +85,7 @@ public sealed class CircuitBreaker
 }
 
 /// <summary>What failed on a node.</summary>
-public enum NodeErrorKind
+internal enum NodeErrorKind
 {
     /// <summary>A read, or a look at it.</summary>
     Read = 0,

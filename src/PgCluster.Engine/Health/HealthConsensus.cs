@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Health;
 /// Turns what the observers wrote into a verdict on each node. A voter is who has looked within health.observer_timeout; a healthy vote is a success within
 /// health.failover_timeout; a node is healthy with as many of these as the rule asks of all voters, also of those that do not know the node.
 /// </summary>
-public static class HealthConsensus
+internal static class HealthConsensus
 {
     /// <summary>How many healthy votes a node needs.</summary>
     /// <param name="rule">The rule.</param>
@@ -68,7 +68,7 @@ public static class HealthConsensus
 /// <param name="Present">Those of them that have looked within health.failover_timeout.</param>
 /// <param name="Needed">How many healthy votes make a node healthy.</param>
 /// <param name="Verdicts">One for each node asked for or voted on, by name.</param>
-public sealed record ConsensusView(IReadOnlyList<string> Voters, IReadOnlyList<string> Present, int Needed, IReadOnlyList<HealthVerdict> Verdicts)
+internal sealed record ConsensusView(IReadOnlyList<string> Voters, IReadOnlyList<string> Present, int Needed, IReadOnlyList<HealthVerdict> Verdicts)
 {
     /// <summary>True when enough voters speak at present to say anything.</summary>
     public bool HasQuorum => Voters.Count > 0 && Present.Count >= Needed;
@@ -82,14 +82,13 @@ public sealed record ConsensusView(IReadOnlyList<string> Voters, IReadOnlyList<s
 }
 
 /// <summary>What the observers agree on about one node.</summary>
-/// <param name="Node">The node's name.</param>
 /// <param name="State">
 /// Healthy with enough healthy votes; Unhealthy when enough voters speak and yet it has not; Unknown when too few speak, so that nobody may act on it.
 /// </param>
 /// <param name="HealthyVotes">Voters that saw it well within health.failover_timeout.</param>
 /// <param name="Needed">How many of these make it healthy.</param>
 /// <param name="Votes">Each voter's word, by name.</param>
-public sealed record HealthVerdict(string Node, HealthState State, int HealthyVotes, int Needed, IReadOnlyList<NodeVote> Votes)
+internal sealed record HealthVerdict(string Node, HealthState State, int HealthyVotes, int Needed, IReadOnlyList<NodeVote> Votes)
 {
     /// <summary>True when the quorum says that it is well.</summary>
     public bool IsHealthy => State == HealthState.Healthy;

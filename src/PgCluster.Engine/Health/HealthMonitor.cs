@@ -12,12 +12,10 @@ namespace PgCluster.Engine.Health;
 /// of that. A store that fails is logged and outlived; the own view goes on without it.
 /// </summary>
 /// <param name="observer">Its name: no two observers may have the same; an agent's is that of its node.</param>
-/// <param name="config">The cluster.</param>
 /// <param name="store">Where it writes.</param>
 /// <param name="peers">The way to the nodes.</param>
-/// <param name="time">The clock.</param>
 /// <param name="logger">Where errors of the store go.</param>
-public sealed class HealthMonitor(
+internal sealed class HealthMonitor(
     string observer, ClusterConfig config, IClusterStore store, IClusterPeers peers, TimeProvider time, ILogger<HealthMonitor> logger)
 {
     private readonly NodeProber _prober = new(peers, config, config.Health.ProbeTimeout, time);
@@ -98,11 +96,10 @@ public sealed class HealthMonitor(
     private async Task TryWriteAsync(CancellationToken cancellationToken)
     {
         // One budget for lease and key: a store that hangs must not keep the next look at the nodes waiting for long.
-        using var budget = new CancellationTokenSource(config.Etcd.Timeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(config.Etcd.Timeout, time, cancellationToken);
         try
         {
-            await WriteAsync(linked.Token).ConfigureAwait(false);
+            await WriteAsync(budget.Token).ConfigureAwait(false);
             Interlocked.Exchange(ref _writtenAt, time.GetTimestamp());
             _written = true;
             _firstRound.TrySetResult();

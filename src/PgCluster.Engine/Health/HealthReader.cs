@@ -9,9 +9,7 @@ namespace PgCluster.Engine.Health;
 /// two rounds when one does not.
 /// </summary>
 /// <param name="store">Where the observers write.</param>
-/// <param name="config">The cluster.</param>
-/// <param name="time">The clock.</param>
-public sealed class HealthReader(IClusterStore store, ClusterConfig config, TimeProvider time)
+internal sealed class HealthReader(IClusterStore store, ClusterConfig config, TimeProvider time)
 {
     /// <summary>Reads, waits, and gives every report with its age.</summary>
     /// <exception cref="PgClusterException">The store does not answer.</exception>
@@ -20,8 +18,7 @@ public sealed class HealthReader(IClusterStore store, ClusterConfig config, Time
         var ledger = new VoteLedger(time);
         var range = await store.ListAsync(StoreKeys.Health, cancellationToken).ConfigureAwait(false);
         ledger.Replace(range);
-        using var patience = new CancellationTokenSource(2 * (config.Health.Interval + config.Health.ProbeTimeout), time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, cancellationToken);
+        using var patience = new TimeLimit(2 * (config.Health.Interval + config.Health.ProbeTimeout), time, cancellationToken);
         var watch = await store.WatchAsync(StoreKeys.Health, isPrefix: true, range.Revision + 1, cancellationToken).ConfigureAwait(false);
         await using (watch.ConfigureAwait(false))
         {
@@ -29,7 +26,7 @@ public sealed class HealthReader(IClusterStore store, ClusterConfig config, Time
             {
                 if (!ledger.AllWritten)
                 {
-                    await foreach (var change in watch.ReadAllAsync(linked.Token).ConfigureAwait(false))
+                    await foreach (var change in watch.ReadAllAsync(patience.Token).ConfigureAwait(false))
                     {
                         if (!ledger.Apply(change))
                         {

@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Health;
 /// <param name="Observer">The observer's name: the node's when it is an agent.</param>
 /// <param name="WrittenAt">When, by the observer's wall clock; for people, no verdict of an agent rests on it.</param>
 /// <param name="Votes">One for each node it has looked at.</param>
-public sealed record HealthReport(string Observer, DateTimeOffset WrittenAt, IReadOnlyList<HealthVote> Votes)
+internal sealed record HealthReport(string Observer, DateTimeOffset WrittenAt, IReadOnlyList<HealthVote> Votes)
 {
     /// <summary>As JSON, as it stands in the store.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.HealthReport);
@@ -19,7 +19,6 @@ public sealed record HealthReport(string Observer, DateTimeOffset WrittenAt, IRe
 /// What one observer saw of one node. Times are ages by the observer's own monotonic clock at the moment of writing, so that the clocks of two machines are
 /// never compared.
 /// </summary>
-/// <param name="Node">The node's name.</param>
 /// <param name="AttemptAgeMs">Milliseconds since it last looked.</param>
 /// <param name="SuccessAgeMs">Milliseconds since it last saw the node well; null when it never did.</param>
 /// <param name="LocallyHealthy">Its own view: see <see cref="NodeHealthTracker"/>.</param>
@@ -27,5 +26,5 @@ public sealed record HealthReport(string Observer, DateTimeOffset WrittenAt, IRe
 /// <param name="Postgres">True when the node's PostgreSQL answered the last look.</param>
 /// <param name="LatencyMs">Milliseconds the last look took.</param>
 /// <param name="Detail">What the last look found, in words.</param>
-public sealed record HealthVote(
+internal sealed record HealthVote(
     string Node, double AttemptAgeMs, double? SuccessAgeMs, bool LocallyHealthy, bool Agent, bool Postgres, double LatencyMs, string Detail);

@@ -4,10 +4,9 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Engine.Health;
 
 /// <summary>Health as people see it: rows made of what was looked at and what was voted.</summary>
-public static class HealthRows
+internal static class HealthRows
 {
     /// <summary>The three views of each node of the configuration.</summary>
-    /// <param name="config">The cluster.</param>
     /// <param name="probes">This caller's look at each.</param>
     /// <param name="consensus">What the observers agree on; null when the store does not answer.</param>
     /// <param name="suspended">The nodes out of service.</param>
@@ -35,7 +34,6 @@ public static class HealthRows
         })];
 
     /// <summary>Who votes, how many are needed and who is missing.</summary>
-    /// <param name="config">The cluster.</param>
     /// <param name="observers">The last report of each observer.</param>
     public static QuorumStatus Quorum(ClusterConfig config, IReadOnlyList<ObserverView> observers)
     {

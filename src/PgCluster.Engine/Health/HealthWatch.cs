@@ -10,11 +10,9 @@ namespace PgCluster.Engine.Health;
 /// Follows what all observers write, and says what they agree on at any moment without asking anybody. Gaps and errors of the store are outlived; what is known
 /// ages meanwhile until the verdicts are Unknown.
 /// </summary>
-/// <param name="config">The cluster.</param>
 /// <param name="store">Where the observers write.</param>
-/// <param name="time">The clock.</param>
 /// <param name="logger">Where errors of the store go.</param>
-public sealed class HealthWatch(ClusterConfig config, IClusterStore store, TimeProvider time, ILogger<HealthWatch> logger)
+internal sealed class HealthWatch(ClusterConfig config, IClusterStore store, TimeProvider time, ILogger<HealthWatch> logger)
 {
     private static readonly TimeSpan Retry = TimeSpan.FromSeconds(1);
 

@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Health;
 /// <summary>How far a standby may be behind: in bytes of WAL, or in time.</summary>
 /// <param name="Bytes">Bytes the primary has written and the standby has not replayed; null when the limit is a time.</param>
 /// <param name="Time">Age of the last replayed commit while WAL is outstanding; null when the limit is a size.</param>
-public sealed record LagLimit(long? Bytes, TimeSpan? Time)
+internal sealed record LagLimit(long? Bytes, TimeSpan? Time)
 {
     private static readonly (string Unit, int Shift)[] Units =
         [("KiB", 10), ("MiB", 20), ("GiB", 30), ("TiB", 40), ("kB", 10), ("MB", 20), ("GB", 30), ("TB", 40), ("B", 0), ("", 0)];
@@ -32,18 +32,15 @@ public sealed record LagLimit(long? Bytes, TimeSpan? Time)
     /// <summary>Whether a standby is known to be within the limit.</summary>
     /// <param name="standby">Its server.</param>
     /// <param name="end">How far the cluster's WAL goes; while that is unknown nothing is within a limit in bytes.</param>
-    public bool Holds(PostgresStatus standby, WalEnd end)
-    {
-        ArgumentNullException.ThrowIfNull(end);
-        return Time is { } time ? end.SecondsBehind(standby) <= time.TotalSeconds : end.BytesBehind(standby) <= Bytes;
-    }
+    public bool Holds(PostgresStatus standby, WalEnd end) =>
+        Time is { } time ? end.SecondsBehind(standby) <= time.TotalSeconds : end.BytesBehind(standby) <= Bytes;
 }
 
 /// <summary>How far a cluster's WAL goes, as one observer knows it: what a standby's lag is counted from, also while the primary is away.</summary>
 /// <param name="HasPrimary">True while a server runs as a primary.</param>
 /// <param name="Timeline">Without a primary, the newest timeline that a standby has; else 0.</param>
 /// <param name="Lsn">Where the primary writes; without one, how far it is known to have written. Null when nobody can say.</param>
-public sealed record WalEnd(bool HasPrimary, int Timeline, Lsn? Lsn)
+internal sealed record WalEnd(bool HasPrimary, int Timeline, Lsn? Lsn)
 {
     /// <summary>Concludes it from the servers, and from the last leader's own word where none of them is a primary.</summary>
     /// <param name="servers">Every server whose agent answers.</param>

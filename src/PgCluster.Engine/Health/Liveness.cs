@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Health;
 /// </summary>
 /// <param name="IsOnline">What the node counts as.</param>
 /// <param name="ContrarySince">Since when the verdict has been the other one without a break, by the caller's monotonic clock; null while it is not.</param>
-public sealed record Liveness(bool IsOnline, TimeSpan? ContrarySince = null)
+internal sealed record Liveness(bool IsOnline, TimeSpan? ContrarySince = null)
 {
     /// <summary>Takes in a verdict.</summary>
     /// <param name="verdict">What the observers agree on.</param>

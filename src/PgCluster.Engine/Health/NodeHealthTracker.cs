@@ -4,9 +4,8 @@ namespace PgCluster.Engine.Health;
 /// One observer's own view of one node. <see cref="Threshold"/> looks in a row have to find it well before it counts as healthy; a single one that does not
 /// ends that, so that nothing is routed to a node that comes and goes. Safe for any number of threads.
 /// </summary>
-/// <param name="node">The node's name.</param>
 /// <param name="time">The clock whose timestamps the looks carry.</param>
-public sealed class NodeHealthTracker(string node, TimeProvider time)
+internal sealed class NodeHealthTracker(string node, TimeProvider time)
 {
     /// <summary>Looks in a row that have to find a node well.</summary>
     public const int Threshold = 3;

@@ -7,10 +7,8 @@ namespace PgCluster.Engine.Health;
 
 /// <summary>Looks at nodes: asks agent and PostgreSQL of each at once, all within one budget, so that a dead host delays nobody.</summary>
 /// <param name="peers">The way to them.</param>
-/// <param name="config">The cluster.</param>
 /// <param name="budget">How long one look at all of them may take.</param>
-/// <param name="time">The clock.</param>
-public sealed class NodeProber(IClusterPeers peers, ClusterConfig config, TimeSpan budget, TimeProvider time)
+internal sealed class NodeProber(IClusterPeers peers, ClusterConfig config, TimeSpan budget, TimeProvider time)
 {
     /// <summary>Looks at every node of the configuration; in its order.</summary>
     public Task<IReadOnlyList<NodeProbe>> ProbeAllAsync(CancellationToken cancellationToken) => ProbeAsync(config.Nodes, cancellationToken);
@@ -18,9 +16,8 @@ public sealed class NodeProber(IClusterPeers peers, ClusterConfig config, TimeSp
     /// <summary>Looks at these nodes; in their order.</summary>
     public async Task<IReadOnlyList<NodeProbe>> ProbeAsync(IEnumerable<NodeConfig> nodes, CancellationToken cancellationToken)
     {
-        using var spent = new CancellationTokenSource(budget, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(spent.Token, cancellationToken);
-        var probes = await Task.WhenAll(nodes.Select(n => ProbeOneAsync(n, linked.Token))).ConfigureAwait(false);
+        using var spent = new TimeLimit(budget, time, cancellationToken);
+        var probes = await Task.WhenAll(nodes.Select(n => ProbeOneAsync(n, spent.Token))).ConfigureAwait(false);
         cancellationToken.ThrowIfCancellationRequested();
         return probes;
     }
@@ -90,13 +87,12 @@ public sealed class NodeProber(IClusterPeers peers, ClusterConfig config, TimeSp
 }
 
 /// <summary>One look at one node.</summary>
-/// <param name="Node">The node's name.</param>
 /// <param name="StartedAt">Timestamp of its beginning, by the clock of who looked.</param>
 /// <param name="Latency">How long it took.</param>
 /// <param name="Report">What its agent answered; null when it did not.</param>
 /// <param name="PostgresAnswers">True when its PostgreSQL answered, asked directly.</param>
 /// <param name="Detail">What was found, in words.</param>
-public sealed record NodeProbe(string Node, long StartedAt, TimeSpan Latency, NodeReport? Report, bool PostgresAnswers, string Detail)
+internal sealed record NodeProbe(string Node, long StartedAt, TimeSpan Latency, NodeReport? Report, bool PostgresAnswers, string Detail)
 {
     /// <summary>
     /// True when the node is well: its PostgreSQL answers over the network and, as its agent says, accepts connections. Both, because a postmaster answers

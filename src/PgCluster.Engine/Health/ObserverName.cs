@@ -3,7 +3,7 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Engine.Health;
 
 /// <summary>What an observer without a PostgreSQL may be called.</summary>
-public static class ObserverName
+internal static class ObserverName
 {
     /// <summary>Refuses a name that cannot stand in a key, or that an agent votes under already: two that share a key would be one voter.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>

@@ -7,12 +7,11 @@ namespace PgCluster.Engine.Health;
 /// to have the position asked for. The primary serves it when asked for, or when no healthy standby has anything to say about its lag; never because standbys are too far
 /// behind: that would move the load of all reads to the one node that must not be overloaded.
 /// </summary>
-public static class ReadRouter
+internal static class ReadRouter
 {
     /// <summary>Chooses.</summary>
     /// <param name="cluster">The cluster's name, for the error.</param>
     /// <param name="nodes">Every node.</param>
-    /// <param name="request">What is asked.</param>
     /// <param name="pick">Gives a number from 0 to below its argument.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.NoSuitableNode"/>, saying of each node why not.</exception>
     public static SyncedNode Choose(string cluster, IReadOnlyList<ReadCandidate> nodes, ReadRequest request, Func<int, int> pick)
@@ -160,4 +159,4 @@ public static class ReadRouter
 /// <param name="Health">The own view of who asks.</param>
 /// <param name="Avoided">True when the circuit breaker is open for it.</param>
 /// <param name="Evidence">What the health was concluded from.</param>
-public sealed record ReadCandidate(ClusterNode Node, HealthState Health, bool Avoided, string Evidence);
+internal sealed record ReadCandidate(ClusterNode Node, HealthState Health, bool Avoided, string Evidence);

@@ -113,7 +113,7 @@ internal sealed class VoteLedger(TimeProvider time)
 /// <summary>A report as a reader has it.</summary>
 /// <param name="Report">What the observer wrote.</param>
 /// <param name="SinceSeen">How long the reader has had it, by its own monotonic clock: added to every age in it.</param>
-public sealed record ObserverView(HealthReport Report, TimeSpan SinceSeen)
+internal sealed record ObserverView(HealthReport Report, TimeSpan SinceSeen)
 {
     /// <summary>The observer's name.</summary>
     public string Observer => Report.Observer;

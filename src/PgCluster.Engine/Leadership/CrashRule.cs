@@ -5,7 +5,7 @@ using PgCluster.Engine.Nodes;
 namespace PgCluster.Engine.Leadership;
 
 /// <summary>What becomes of a leader whose PostgreSQL died under a living agent.</summary>
-public static class CrashRule
+internal static class CrashRule
 {
     // So often it is started in place within that time; a server that crashes again has not come back.
     private const int MostRestarts = 3;
@@ -15,14 +15,11 @@ public static class CrashRule
     /// True when it hands over at once. By default that is when a standby was synchronous, so that somebody has every acknowledged commit; whatever was configured, when it crashes again and again;
     /// never when there is nobody to hand over to.
     /// </summary>
-    /// <param name="config">The cluster.</param>
-    /// <param name="self">The node.</param>
     /// <param name="policy">The synchronous policy on record.</param>
     /// <param name="last">The server as it was last seen serving; null when this agent has not seen that.</param>
     /// <param name="restarts">How long ago this agent started it in place after a crash, each time.</param>
     public static bool ReleasesLeadership(ClusterConfig config, NodeConfig self, SynchronousPolicyRecord? policy, PostgresStatus? last, IEnumerable<TimeSpan> restarts)
     {
-        ArgumentNullException.ThrowIfNull(config);
         var synchronous = last is null
             ? policy is { Count: > 0 }
             : policy is { Count: > 0 } && last.Standbys.Count(s => s.SyncState is SyncState.Sync or SyncState.Quorum) >= policy.Count;
@@ -35,16 +32,9 @@ public static class CrashRule
     }
 
     /// <summary>True when another node could replace this one without a person: only then this one has to stop when it cannot renew its lease.</summary>
-    public static bool AnotherMayTakeOver(ClusterConfig config, NodeConfig self)
-    {
-        ArgumentNullException.ThrowIfNull(config);
-        return config.Failover.Mode == FailoverMode.Automatic && config.Nodes.Any(n => n.Name != self.Name && !n.NoFailover);
-    }
+    public static bool AnotherMayTakeOver(ClusterConfig config, NodeConfig self) =>
+        config.Failover.Mode == FailoverMode.Automatic && config.Nodes.Any(n => n.Name != self.Name && !n.NoFailover);
 
     /// <summary>How long others may take to be elected before a leader that has handed over comes back in place: two rounds of votes.</summary>
-    public static TimeSpan ChanceForOthers(ClusterConfig config)
-    {
-        ArgumentNullException.ThrowIfNull(config);
-        return config.Failover.HealthCheckTimeout * 2;
-    }
+    public static TimeSpan ChanceForOthers(ClusterConfig config) => config.Failover.HealthCheckTimeout * 2;
 }

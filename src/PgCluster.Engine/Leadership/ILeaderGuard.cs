@@ -3,7 +3,7 @@ namespace PgCluster.Engine.Leadership;
 /// <summary>
 /// What ends this node's server when its agent cannot: a process of its own, which neither the agent's death nor its freeze stops.
 /// </summary>
-public interface ILeaderGuard
+internal interface ILeaderGuard
 {
     /// <summary>True while a deadline is set, by whomever: also by an agent before this one.</summary>
     bool IsArmed { get; }

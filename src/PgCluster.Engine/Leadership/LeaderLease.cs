@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Leadership;
 /// This node's hold of the leadership: takes it, renews it, and says in time when it cannot be renewed. Whoever runs the server as a primary does so
 /// under <see cref="Token"/>.
 /// </summary>
-public sealed partial class LeaderLease(
+internal sealed partial class LeaderLease(
     string node, LeaderTiming timing, IClusterStore store, ILeaderGuard guard, TimeProvider time, ILogger logger) : IAsyncDisposable
 {
     // Heartbeats that may be on their way at once: one that the store has not answered must not hold up the next.
@@ -380,11 +380,10 @@ public sealed partial class LeaderLease(
     private async Task AskAsync(Hold hold, TimeSpan budget)
     {
         var askedAt = time.GetTimestamp();
-        using var end = new CancellationTokenSource(budget, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(hold.Token, end.Token);
+        using var end = new TimeLimit(budget, time, hold.Token);
         try
         {
-            if (await AskOthers!(hold.Record, hold.IsStoreFull, either.Token).ConfigureAwait(false))
+            if (await AskOthers!(hold.Record, hold.IsStoreFull, end.Token).ConfigureAwait(false))
             {
                 hold.VouchedAt = askedAt;
                 LogVouched(_node, time.GetElapsedTime(hold.Lease.RenewedAt).TotalSeconds);

@@ -7,13 +7,12 @@ namespace PgCluster.Engine.Leadership;
 /// Value of <c>/leader</c>: the node that may run as a primary. It stands in the store before that node's server may accept writes, under a lease
 /// that ends by itself when its agent dies.
 /// </summary>
-/// <param name="Node">The node.</param>
 /// <param name="Timeline">The timeline it leads on.</param>
 /// <param name="Term">Tells this term of leadership from every other.</param>
 /// <param name="YieldsTo">
 /// The operation the leader has stopped its server for, cleanly: that operation's target may take the leadership over. Null while it leads.
 /// </param>
-public sealed record LeaderRecord(string Node, int Timeline, string Term, string? YieldsTo = null)
+internal sealed record LeaderRecord(string Node, int Timeline, string Term, string? YieldsTo = null)
 {
     /// <summary>As JSON, as it stands in the store.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.LeaderRecord);
@@ -28,7 +27,7 @@ public sealed record LeaderRecord(string Node, int Timeline, string Term, string
 /// </summary>
 /// <param name="Term">The term that sends it.</param>
 /// <param name="TtlSeconds">Length of the leader's lease in seconds, as the leader has it.</param>
-public sealed record LeaderHeartbeat(string Term, double TtlSeconds)
+internal sealed record LeaderHeartbeat(string Term, double TtlSeconds)
 {
     /// <summary>As JSON, as it stands in the store.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.LeaderHeartbeat);
@@ -46,7 +45,7 @@ public sealed record LeaderHeartbeat(string Term, double TtlSeconds)
 /// <param name="Unguarded">
 /// True while nothing stops its server when its lease ends, because nobody was to take over: then its end does not prove that the server has stopped.
 /// </param>
-public sealed record LastLeader(string Node, int Timeline, string Term, Lsn? Lsn = null, string? Left = null, bool Unguarded = false)
+internal sealed record LastLeader(string Node, int Timeline, string Term, Lsn? Lsn = null, string? Left = null, bool Unguarded = false)
 {
     /// <summary>
     /// True when the end of its lease does not prove that its server has stopped: nothing was to stop it, and it has not given the leadership back, which it does only after it has stopped.

@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Leadership;
 /// How long the leader has been silent, by this node's own clock: the time since it first saw the latest <see cref="LeaderHeartbeat"/>. The leader counts from when it sent that heartbeat, which was
 /// earlier, and has stopped before its lease is over; so has a leader that is not heard of any more. What is here is proof only together with a transaction that fails if there has been another heartbeat.
 /// </summary>
-public sealed class LeaderSilence(TimeProvider time)
+internal sealed class LeaderSilence(TimeProvider time)
 {
     private readonly Lock _sync = new();
     private long _revision;

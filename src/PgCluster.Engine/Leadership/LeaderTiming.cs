@@ -10,7 +10,7 @@ namespace PgCluster.Engine.Leadership;
 /// The margin is what clocks may drift apart within one lease, and what a kill may take.
 /// </summary>
 /// <param name="TimeToLive">Length of the lease.</param>
-public sealed record LeaderTiming(TimeSpan TimeToLive)
+internal sealed record LeaderTiming(TimeSpan TimeToLive)
 {
     private static readonly TimeSpan Least = TimeSpan.FromMilliseconds(300);
 

@@ -3,7 +3,7 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Engine.Leadership;
 
 /// <summary>Whether a leader that lives makes way for another node.</summary>
-public static class StepAsideRule
+internal static class StepAsideRule
 {
     /// <summary>
     /// True when the observers agree that it is not well and another node that may lead is. Not before it has led for health.failover_timeout: for as long a node counts as healthy that was seen, so the
@@ -13,9 +13,6 @@ public static class StepAsideRule
     /// <param name="anotherIsWell">True when another node may lead and is well by their verdict.</param>
     /// <param name="ledFor">For how long it has led.</param>
     /// <param name="config">The times.</param>
-    public static bool MakesWay(bool? well, bool anotherIsWell, TimeSpan ledFor, HealthConfig config)
-    {
-        ArgumentNullException.ThrowIfNull(config);
-        return well == false && anotherIsWell && ledFor > config.FailoverTimeout;
-    }
+    public static bool MakesWay(bool? well, bool anotherIsWell, TimeSpan ledFor, HealthConfig config) =>
+        well == false && anotherIsWell && ledFor > config.FailoverTimeout;
 }

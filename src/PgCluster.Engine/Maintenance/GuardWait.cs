@@ -8,7 +8,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Maintenance;
 
 /// <summary>Waits until a suspended cluster's leader has taken its guard off: until then, whoever ends its agent ends PostgreSQL too.</summary>
-public static class GuardWait
+internal static class GuardWait
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
 
@@ -22,10 +22,6 @@ public static class GuardWait
     public static async Task UntilOffAsync(
         IClusterStore store, ClusterConfig config, ClusterSuspension suspension, TimeProvider time, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(store);
-        ArgumentNullException.ThrowIfNull(config);
-        ArgumentNullException.ThrowIfNull(suspension);
-        ArgumentNullException.ThrowIfNull(time);
         var budget = config.Leader.Ttl + BeyondTheLease;
         var began = time.GetTimestamp();
         var saidAt = 0L;

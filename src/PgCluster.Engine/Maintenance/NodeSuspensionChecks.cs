@@ -7,7 +7,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Maintenance;
 
 /// <summary>Decides whether a node may be taken out of service, and how. Pure: everything it knows is in the view.</summary>
-public static class NodeSuspensionChecks
+internal static class NodeSuspensionChecks
 {
     public static OperationPlan Assess(ClusterView view, NodeSuspensionRequest request, ClusterConfig config, string? heldLockKey = null)
     {

@@ -9,7 +9,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Maintenance;
 
 /// <summary>Takes a node out of service, or lets it hand its role over. After a run that fails the node is in service as before.</summary>
-public sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensionRequest request)
+internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensionRequest request)
     : ClusterOperation(cluster, request.Length is { } length ? $"for {length:c}: {request.Why}" : request.Why, request.Actor), IOperation<NodeSuspension?>
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(200);
@@ -69,10 +69,9 @@ public sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspension
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
-        using var limit = new CancellationTokenSource(request.Limit ?? Timeout.InfiniteTimeSpan, Time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, limit.Token);
-        var report = await base.RunStepsAsync(observer, linked.Token).ConfigureAwait(false);
-        if (report.Error is not null && limit.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
+        using var limit = new TimeLimit(request.Limit ?? Timeout.InfiniteTimeSpan, Time, cancellationToken);
+        var report = await base.RunStepsAsync(observer, limit.Token).ConfigureAwait(false);
+        if (report.Error is not null && limit.IsOver && !cancellationToken.IsCancellationRequested)
         {
             report = report with
             {

@@ -10,7 +10,7 @@ namespace PgCluster.Engine.Maintenance;
 /// The nodes that are out of service, as they stand in the store. One that was asked for a time is under a lease that nobody renews: it ends by the store's own clock, also when
 /// everybody has forgotten it; see also <see cref="SuspensionEnd"/>.
 /// </summary>
-public static class NodeSuspensions
+internal static class NodeSuspensions
 {
     private static readonly TimeSpan LongestDrain = TimeSpan.FromDays(1);
 
@@ -24,8 +24,6 @@ public static class NodeSuspensions
     /// <summary>Takes a node out of service, or changes how long and why.</summary>
     public static async Task PutAsync(IClusterStore store, NodeSuspension suspension, TimeSpan? length, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(store);
-        ArgumentNullException.ThrowIfNull(suspension);
         var key = StoreKeys.SuspendedNodes + suspension.Name;
         if (length is not { } time)
         {
@@ -48,11 +46,8 @@ public static class NodeSuspensions
     }
 
     /// <summary>Removes a suspension and leaves no trace in the history; false when there was none.</summary>
-    public static Task<bool> DeleteAsync(IClusterStore store, string node, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(store);
-        return store.DeleteAsync(StoreKeys.SuspendedNodes + node, cancellationToken);
-    }
+    public static Task<bool> DeleteAsync(IClusterStore store, string node, CancellationToken cancellationToken) =>
+        store.DeleteAsync(StoreKeys.SuspendedNodes + node, cancellationToken);
 
     /// <summary>Puts a node back into service; what it was suspended for, or null when it was in service.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, or why the store does not do it.</exception>
@@ -89,7 +84,6 @@ public static class NodeSuspensions
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
     public static void Verify(NodeSuspensionRequest request)
     {
-        ArgumentNullException.ThrowIfNull(request);
         if (request.DrainTimeout < TimeSpan.Zero || request.DrainTimeout > LongestDrain)
         {
             throw new PgClusterException(

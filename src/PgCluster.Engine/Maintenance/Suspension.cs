@@ -11,17 +11,14 @@ namespace PgCluster.Engine.Maintenance;
 /// Suspends the automatic failover of a cluster and resumes it. What says so in the store is under a lease that nobody renews: it ends by the store's own clock, also when
 /// everybody has forgotten it; see also <see cref="SuspensionEnd"/>.
 /// </summary>
-public static class Suspension
+internal static class Suspension
 {
     /// <summary>Longest suspension accepted.</summary>
     public static readonly TimeSpan Longest = TimeSpan.FromDays(7);
 
     /// <summary>The suspension that holds now; null when none does.</summary>
-    public static async Task<ClusterSuspension?> ReadAsync(IClusterStore store, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(store);
-        return FromJson((await store.GetAsync(StoreKeys.Suspended, cancellationToken).ConfigureAwait(false))?.Value);
-    }
+    public static async Task<ClusterSuspension?> ReadAsync(IClusterStore store, CancellationToken cancellationToken) =>
+        FromJson((await store.GetAsync(StoreKeys.Suspended, cancellationToken).ConfigureAwait(false))?.Value);
 
     /// <summary>Refuses to change or end what somebody else has asked for: they may be at work, and rely on it.</summary>
     /// <param name="standing">The suspension that holds; null when none does.</param>
@@ -39,21 +36,14 @@ public static class Suspension
     }
 
     /// <summary>Suspends, or changes how long and why.</summary>
-    /// <param name="store">The store.</param>
-    /// <param name="config">The cluster.</param>
     /// <param name="owner">user@host of who asks.</param>
-    /// <param name="why">Why.</param>
     /// <param name="length">For how long.</param>
     /// <param name="force">Whether it may take the place of somebody else's.</param>
     /// <param name="time">The clock of what people are shown.</param>
-    /// <param name="cancellationToken">Ends the call.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>; <see cref="Reason.LockHeld"/>: somebody else has suspended the cluster.</exception>
     public static async Task<ClusterSuspension> BeginAsync(
         IClusterStore store, ClusterConfig config, string owner, string why, TimeSpan length, bool force, TimeProvider time, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(store);
-        ArgumentNullException.ThrowIfNull(config);
-        ArgumentNullException.ThrowIfNull(time);
         if (length < TimeSpan.FromSeconds(1) || length > Longest)
         {
             throw new PgClusterException(
@@ -93,9 +83,6 @@ public static class Suspension
     public static async Task<ClusterSuspension?> EndAsync(
         IClusterStore store, ClusterConfig config, string actor, bool force, TimeProvider time, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(store);
-        ArgumentNullException.ThrowIfNull(config);
-        ArgumentNullException.ThrowIfNull(time);
         while (await store.GetAsync(StoreKeys.Suspended, cancellationToken).ConfigureAwait(false) is { } entry && FromJson(entry.Value) is { } suspension)
         {
             RefuseOthers(suspension, actor, force);
@@ -138,7 +125,7 @@ public static class Suspension
 /// Ends what was asked for until a time. As a rule etcd does, by the lease it stands under. But etcd gives every lease its whole length again when its own leader changes, and would go on for hours after
 /// the time that people are shown.
 /// </summary>
-public static class SuspensionEnd
+internal static class SuspensionEnd
 {
     /// <summary>How far the clocks of an agent and of whoever asked may be apart before an agent ends something too early.</summary>
     public static readonly TimeSpan ClockMargin = TimeSpan.FromMinutes(1);

@@ -5,7 +5,7 @@ namespace PgCluster.Engine.Measurement;
 /// writer numbers its commits from 1 and has at most one in flight, so memory grows with the errors and not with the commits. Safe for writers on
 /// any number of threads.
 /// </summary>
-public sealed class WriteLedger
+internal sealed class WriteLedger
 {
     /// <summary>A writer that is without an acknowledgement for this much longer than the gap lasted was not served when others were: it hung.</summary>
     public static readonly TimeSpan HangAfterGap = TimeSpan.FromSeconds(10);

@@ -5,13 +5,12 @@ namespace PgCluster.Engine.Measurement;
 /// its answer; a node that took two on one timeline reigned at least from the answer of the first until the sending of the last, so two nodes whose
 /// reigns share a moment under that reading were writers at the same time for certain. Safe for any number of threads.
 /// </summary>
-public sealed class WriterReigns
+internal sealed class WriterReigns
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<(string Node, int Timeline), Reign> _reigns = [];
 
     /// <summary>A node took a write.</summary>
-    /// <param name="node">The node.</param>
     /// <param name="timeline">The timeline it wrote on.</param>
     /// <param name="sentAt">A clock's timestamp just before it was sent.</param>
     /// <param name="answeredAt">The same clock just after its answer.</param>
@@ -55,4 +54,4 @@ public sealed class WriterReigns
 /// <param name="SecondTimeline">The timeline that one wrote on.</param>
 /// <param name="From">From when on that is certain, as a timestamp of the observer's clock.</param>
 /// <param name="Until">Until when it is certain; before <paramref name="From"/> when a single write of one fell between two of the other.</param>
-public sealed record WriterOverlap(string First, int FirstTimeline, string Second, int SecondTimeline, long From, long Until);
+internal sealed record WriterOverlap(string First, int FirstTimeline, string Second, int SecondTimeline, long From, long Until);

@@ -5,7 +5,7 @@ using PgCluster.Engine.Operations;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>Makes a host a member; its own agent makes the copy.</summary>
-public sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file, AddNodeRequest request)
+internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file, AddNodeRequest request)
     : MembershipOperation(cluster, file, request.Name, request.Why, request.Actor)
 {
     public override OperationPlan Decide(MembershipFacts facts) => MakePlan(MembershipChecks.Add(facts, request), () =>

@@ -6,7 +6,7 @@ using PgCluster.Engine.Synchronous;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>Decides whether a streaming cluster may be taken under management without a restart of any server.</summary>
-public static class AdoptionChecks
+internal static class AdoptionChecks
 {
     /// <summary>From this version on a reload is enough for primary_conninfo.</summary>
     private const int ReloadableConnection = 130000;

@@ -7,10 +7,9 @@ namespace PgCluster.Engine.Membership;
 /// a server with another system identifier is not of this cluster, and its agent leaves it alone.
 /// </summary>
 /// <param name="SystemIdentifier">PostgreSQL's system identifier, made by initdb and the same on every server of the cluster.</param>
-/// <param name="Name">The cluster's name.</param>
 /// <param name="InitializedAt">When it was written, by the writer's clock.</param>
 /// <param name="By">Who wrote it: user@host, or an agent.</param>
-public sealed record ClusterIdentity(string SystemIdentifier, string Name, DateTimeOffset InitializedAt, string By)
+internal sealed record ClusterIdentity(string SystemIdentifier, string Name, DateTimeOffset InitializedAt, string By)
 {
     /// <summary>True when that system identifier is known and not this cluster's.</summary>
     public bool IsForeign(string? systemIdentifier) => systemIdentifier is not null && systemIdentifier != SystemIdentifier;

@@ -5,9 +5,8 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>The nodes a process began its work with, and whether they still are the cluster's. When they are not, it ends its work and begins anew.</summary>
-/// <param name="file">What the file says.</param>
 /// <param name="members">What stands in the store.</param>
-public sealed class ClusterMembership(ClusterConfig file, Members members)
+internal sealed class ClusterMembership(ClusterConfig file, Members members)
 {
     /// <summary>How long a process that ends its work lets the calls that are under way come to their end.</summary>
     public static readonly TimeSpan LongestDrain = TimeSpan.FromSeconds(15);
@@ -29,7 +28,6 @@ public sealed class ClusterMembership(ClusterConfig file, Members members)
     /// <summary>Compares with what stands in the store now; false, and <see cref="Changed"/> completes, when the work has to begin anew.</summary>
     public bool IsCurrent(Members now)
     {
-        ArgumentNullException.ThrowIfNull(now);
         if (now.Revision == Revision || MemberOverlay.Apply(file, now).Equals(Config))
         {
             Revision = now.Revision;
@@ -44,17 +42,14 @@ public sealed class ClusterMembership(ClusterConfig file, Members members)
 /// <summary>Everything below <c>/members/</c> at one moment.</summary>
 /// <param name="Records">The records by the node's name, the latest last.</param>
 /// <param name="Revision">Revision of the latest change; 0 when there was none, -1 when the store was not asked.</param>
-public sealed record Members(IReadOnlyDictionary<string, MemberRecord> Records, long Revision)
+internal sealed record Members(IReadOnlyDictionary<string, MemberRecord> Records, long Revision)
 {
     /// <summary>What is known before the store has answered: nothing.</summary>
     public static Members Unread { get; } = new(new Dictionary<string, MemberRecord>(), -1);
 
     /// <summary>Reads them.</summary>
-    public static async Task<Members> ReadAsync(IClusterStore store, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(store);
-        return From((await store.ListAsync(StoreKeys.Members, cancellationToken).ConfigureAwait(false)).Entries);
-    }
+    public static async Task<Members> ReadAsync(IClusterStore store, CancellationToken cancellationToken) =>
+        From((await store.ListAsync(StoreKeys.Members, cancellationToken).ConfigureAwait(false)).Entries);
 
     /// <summary>Of these entries the ones that can be read.</summary>
     public static Members From(IReadOnlyList<StoreEntry> entries) => new(

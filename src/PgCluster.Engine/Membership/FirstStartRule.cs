@@ -8,15 +8,12 @@ namespace PgCluster.Engine.Membership;
 /// before its agent came, all servers are of one database system, and exactly one of them is not a standby. Servers that somebody else has started are somebody
 /// else's: a person says with Initialize-PgCluster that they are to be taken over, after everything was checked.
 /// </summary>
-public static class FirstStartRule
+internal static class FirstStartRule
 {
     /// <summary>Why the agents have to wait; null when they need not.</summary>
-    /// <param name="config">The cluster.</param>
     /// <param name="reports">What the agents have said of their servers.</param>
     public static string? WhyWait(ClusterConfig config, IReadOnlyList<NodeReport> reports)
     {
-        ArgumentNullException.ThrowIfNull(config);
-        ArgumentNullException.ThrowIfNull(reports);
         var nodes = config.Nodes.Select(n => (n.Name, Report: reports.FirstOrDefault(r => r.Name == n.Name))).ToArray();
         var found = Names(nodes.Where(n => n.Report is { FoundRunning: true }));
         var silent = Names(nodes.Where(n => n.Report is null));

@@ -5,9 +5,8 @@ using PgCluster.Engine.Store;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>What taking a cluster under management is planned from.</summary>
-public sealed record InitializeFacts
+internal sealed record InitializeFacts
 {
-    /// <summary>The cluster.</summary>
     public required ClusterConfig Config { get; init; }
 
     /// <summary>The store's health.</summary>
@@ -30,11 +29,9 @@ public sealed record InitializeFacts
 }
 
 /// <summary>A node and what its agent found.</summary>
-/// <param name="Node">The node.</param>
 /// <param name="Survey">What its agent found; null when it does not answer.</param>
 /// <param name="Error">Why it does not answer.</param>
-public sealed record SurveyedNode(NodeConfig Node, NodeSurvey? Survey, string Error)
+internal sealed record SurveyedNode(NodeConfig Node, NodeSurvey? Survey, string Error)
 {
-    /// <summary>Its name.</summary>
     public string Name => Node.Name;
 }

@@ -10,7 +10,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>Takes a streaming cluster under management, or makes a new one.</summary>
-public sealed class InitializeOperation(ClusterScope cluster, InitializeRequest request) : ClusterOperation(cluster, request.Why, request.Actor)
+internal sealed class InitializeOperation(ClusterScope cluster, InitializeRequest request) : ClusterOperation(cluster, request.Why, request.Actor)
 {
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(100);
 
@@ -77,12 +77,11 @@ public sealed class InitializeOperation(ClusterScope cluster, InitializeRequest 
     private async Task<SurveyedNode> SurveyAsync(NodeConfig node, CancellationToken cancellationToken)
     {
         // An agent asks every other server in turn, each within postgres.connect_timeout.
-        using var budget = new CancellationTokenSource(Options.HealthCheckTimeout + (4 * Config.Postgres.ConnectTimeout), Time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(Options.HealthCheckTimeout + (4 * Config.Postgres.ConnectTimeout), Time, cancellationToken);
         UpstreamAddress[] others = [.. Config.Nodes.Where(n => n.Name != node.Name).Select(n => new UpstreamAddress(n.Name, n.Host, n.Port))];
         try
         {
-            return new SurveyedNode(node, await Peers.Node(node.Name).SurveyAsync(others, either.Token).ConfigureAwait(false), "");
+            return new SurveyedNode(node, await Peers.Node(node.Name).SurveyAsync(others, budget.Token).ConfigureAwait(false), "");
         }
         catch (PgClusterException e)
         {

@@ -6,18 +6,15 @@ namespace PgCluster.Engine.Membership;
 /// Lays the members that stand in the store over the nodes of a configuration file. Agents, observers and clients all see the cluster through this, so that they agree on
 /// its nodes whatever their files say.
 /// </summary>
-public static class MemberOverlay
+internal static class MemberOverlay
 {
     /// <summary>The configuration that is in effect. Nodes of the file keep their place; those that only the store has follow by name.</summary>
-    /// <param name="file">What the file says.</param>
     /// <param name="members">What stands in the store.</param>
     public static ClusterConfig Apply(ClusterConfig file, Members members) => ApplyUnchecked(file, members.Without(MemberRule.Refused(file, members).Keys));
 
     /// <summary>The same with the records that <see cref="MemberRule"/> refuses: to see what is wrong with them.</summary>
     internal static ClusterConfig ApplyUnchecked(ClusterConfig file, Members members)
     {
-        ArgumentNullException.ThrowIfNull(file);
-        ArgumentNullException.ThrowIfNull(members);
         if (members.Records.Count == 0)
         {
             return file;

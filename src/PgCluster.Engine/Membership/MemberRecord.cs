@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Membership;
 /// Value of <c>/members/NAME</c>: what the cluster has agreed on about a node. It lies over the configuration files, field by field: what is null here is as the file says.
 /// A node that no file has is a member when host, agent and http are set.
 /// </summary>
-public sealed record MemberRecord
+internal sealed record MemberRecord
 {
     /// <summary>Host of its PostgreSQL.</summary>
     public string? Host { get; init; }

@@ -3,14 +3,12 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>Holds the members of the store to the rules of a configuration file: their words end up in pg_hba.conf, in paths and in metrics.</summary>
-public static class MemberRule
+internal static class MemberRule
 {
     /// <summary>The records that are left out as a whole, by name, each with what is wrong.</summary>
-    /// <param name="file">What the file says.</param>
     /// <param name="members">What stands in the store.</param>
     public static IReadOnlyDictionary<string, string> Refused(ClusterConfig file, Members members)
     {
-        ArgumentNullException.ThrowIfNull(members);
         var refused = new Dictionary<string, string>(StringComparer.Ordinal);
 
         // Nothing else is read of a removed one, and without its record it would be a member again.

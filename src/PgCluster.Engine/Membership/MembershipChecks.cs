@@ -6,7 +6,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>Decides whether a node may join, leave or change.</summary>
-public static class MembershipChecks
+internal static class MembershipChecks
 {
     public static OperationPlan Add(MembershipFacts facts, AddNodeRequest request)
     {

@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Membership;
 /// <param name="Members">What stands in the store.</param>
 /// <param name="View">The cluster as its nodes are now.</param>
 /// <param name="Initialized">True when the cluster is under management.</param>
-public sealed record MembershipFacts(ClusterConfig File, Members Members, ClusterView View, bool Initialized)
+internal sealed record MembershipFacts(ClusterConfig File, Members Members, ClusterView View, bool Initialized)
 {
     /// <summary>The configuration in effect.</summary>
     public ClusterConfig Config { get; } = MemberOverlay.Apply(File, Members);

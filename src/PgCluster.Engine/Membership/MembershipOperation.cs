@@ -10,7 +10,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>What adding, changing and removing a node share: its record in the store, and the wait until the agents work with it.</summary>
-public abstract class MembershipOperation(ClusterScope cluster, ClusterConfig file, string name, string why, string actor)
+internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig file, string name, string why, string actor)
     : ClusterOperation(cluster, why.Length > 0 ? $"{name}: {why}" : name, actor)
 {
     private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(100);

@@ -5,7 +5,7 @@ using PgCluster.Engine.Nodes;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>Decides whether a cluster may be made where there is none, and which node gets its first server.</summary>
-public static class NewClusterChecks
+internal static class NewClusterChecks
 {
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, <see cref="Reason.InvalidArgument"/>.</exception>
     public static OperationPlan Assess(InitializeFacts facts, InitializeRequest request)

@@ -9,7 +9,7 @@ namespace PgCluster.Engine.Membership;
 /// <param name="Encoding">initdb's --encoding.</param>
 /// <param name="Settings">Lines of postgresql.conf.</param>
 /// <param name="Access">Lines of pg_hba.conf.</param>
-public sealed record NewServerOrder(string Operation, string Locale, string Encoding, IReadOnlyList<string> Settings, IReadOnlyList<string> Access)
+internal sealed record NewServerOrder(string Operation, string Locale, string Encoding, IReadOnlyList<string> Settings, IReadOnlyList<string> Access)
 {
     private const int FewestSenders = 10;
 
@@ -17,12 +17,8 @@ public sealed record NewServerOrder(string Operation, string Locale, string Enco
     private const int Spare = 4;
 
     /// <summary>The order for a node of a cluster.</summary>
-    public static NewServerOrder For(ClusterConfig config, NodeConfig node, string operation, string locale, string encoding)
-    {
-        ArgumentNullException.ThrowIfNull(config);
-        ArgumentNullException.ThrowIfNull(node);
-        return new NewServerOrder(operation, locale, encoding, SettingsOf(config, node), NewServerAccess.Of(config));
-    }
+    public static NewServerOrder For(ClusterConfig config, NodeConfig node, string operation, string locale, string encoding) =>
+        new NewServerOrder(operation, locale, encoding, SettingsOf(config, node), NewServerAccess.Of(config));
 
     private static string[] SettingsOf(ClusterConfig config, NodeConfig node)
     {
@@ -52,14 +48,10 @@ public sealed record NewServerOrder(string Operation, string Locale, string Enco
 /// pg_hba.conf of a new cluster: over its sockets who the operating system says one is, over the network the hosts of the configuration, with a password. Without a password
 /// file nobody has a password, which only does where all nodes are on one machine.
 /// </summary>
-public static class NewServerAccess
+internal static class NewServerAccess
 {
     /// <summary>True when roles have passwords: the configuration names the file that has them.</summary>
-    public static bool HasPasswords(ClusterConfig config)
-    {
-        ArgumentNullException.ThrowIfNull(config);
-        return config.Postgres.PasswordFile.Length > 0;
-    }
+    public static bool HasPasswords(ClusterConfig config) => config.Postgres.PasswordFile.Length > 0;
 
     /// <summary>True for a host that only this machine can reach.</summary>
     public static bool IsLoopback(string host) => host == "localhost" || (IPAddress.TryParse(host, out var address) && IPAddress.IsLoopback(address));
@@ -67,7 +59,6 @@ public static class NewServerAccess
     /// <summary>Its lines.</summary>
     public static IReadOnlyList<string> Of(ClusterConfig config)
     {
-        ArgumentNullException.ThrowIfNull(config);
         var method = HasPasswords(config) ? "scram-sha-256" : "trust";
         var nodes = config.Nodes.Select(n => n.Host).Prepend("::1").Prepend("127.0.0.1").Select(Address).Distinct(StringComparer.Ordinal).ToArray();
         var poolers = config.Poolers.Select(p => p.Host).Select(Address).Except(nodes, StringComparer.Ordinal).ToArray();

@@ -4,26 +4,16 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>What of a node can be set while it runs: failure domain, weight and no_failover.</summary>
-public static class NodeSettings
+internal static class NodeSettings
 {
     /// <summary>Where the two differ, by the options of the configuration file, for example weight: 0 -> 10.</summary>
-    public static IReadOnlyList<string> Differences(NodeConfig from, NodeConfig to)
-    {
-        ArgumentNullException.ThrowIfNull(from);
-        ArgumentNullException.ThrowIfNull(to);
-        return [.. new[] { Domain(from, to), Weight(from, to), NoFailover(from, to) }.OfType<string>()];
-    }
+    public static IReadOnlyList<string> Differences(NodeConfig from, NodeConfig to) =>
+        [.. new[] { Domain(from, to), Weight(from, to), NoFailover(from, to) }.OfType<string>()];
 
     /// <summary>Where the cluster's word on a node is another than its configuration file's, as <see cref="Differences"/>; none for a node that the file does not have.</summary>
-    /// <param name="file">What the file says.</param>
     /// <param name="now">The configuration in effect.</param>
-    /// <param name="name">The node's name.</param>
-    public static IReadOnlyList<string> Overrides(ClusterConfig file, ClusterConfig now, string name)
-    {
-        ArgumentNullException.ThrowIfNull(file);
-        ArgumentNullException.ThrowIfNull(now);
-        return file.Nodes.FirstOrDefault(n => n.Name == name) is { } written && now.Nodes.FirstOrDefault(n => n.Name == name) is { } inEffect ? Differences(written, inEffect) : [];
-    }
+    public static IReadOnlyList<string> Overrides(ClusterConfig file, ClusterConfig now, string name) =>
+        file.Nodes.FirstOrDefault(n => n.Name == name) is { } written && now.Nodes.FirstOrDefault(n => n.Name == name) is { } inEffect ? Differences(written, inEffect) : [];
 
     /// <summary>A record with the settings of another where that has some; the rest as it is.</summary>
     internal static MemberRecord Change(MemberRecord record, MemberRecord change) => record with

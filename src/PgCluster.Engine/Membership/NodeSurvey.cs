@@ -4,9 +4,8 @@ using PgCluster.Engine.Nodes;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>What an agent finds out about its server before the cluster is taken under management. Changes nothing.</summary>
-public sealed record NodeSurvey
+internal sealed record NodeSurvey
 {
-    /// <summary>The server.</summary>
     public required PostgresStatus Server { get; init; }
 
     /// <summary>server_version_num; 0 when the server does not run.</summary>
@@ -58,10 +57,10 @@ public sealed record NodeSurvey
 /// <summary>What an agent finds out about a data directory that is empty.</summary>
 /// <param name="Version">Major version of the server that would be made there, the newest installed; 0 when none is.</param>
 /// <param name="Obstacle">Why none can be made, or copied to there; null when it can.</param>
-public sealed record NewServerSurvey(int Version, string? Obstacle);
+internal sealed record NewServerSurvey(int Version, string? Obstacle);
 
 /// <summary>Whether a node gets into another node's server.</summary>
 /// <param name="Node">The other node.</param>
 /// <param name="Replication">Why not as a standby; null when it does.</param>
 /// <param name="Superuser">Why not as the agents' role; null when it does.</param>
-public sealed record SurveyedLink(string Node, string? Replication, string? Superuser);
+internal sealed record SurveyedLink(string Node, string? Replication, string? Superuser);

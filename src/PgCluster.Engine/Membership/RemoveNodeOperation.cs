@@ -5,7 +5,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>Takes a standby out of the cluster, once no commit waits for it.</summary>
-public sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig file, RemoveNodeRequest request)
+internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig file, RemoveNodeRequest request)
     : MembershipOperation(cluster, file, request.Name, request.Why, request.Actor)
 {
     public override OperationPlan Decide(MembershipFacts facts) => MakePlan(MembershipChecks.Remove(facts, request), () =>

@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Membership;
 
 /// <summary>Which systemd unit a process belongs to, by its <c>/proc/PID/cgroup</c>.</summary>
-public static class ServiceUnit
+internal static class ServiceUnit
 {
     /// <summary>
     /// The unit that keeps a server, where the agent runs in another one: systemd takes the server's end for the unit's, and what it runs then meets the server that the agent has started since. Null when there is none.

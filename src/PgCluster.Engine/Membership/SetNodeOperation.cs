@@ -4,7 +4,7 @@ using PgCluster.Engine.Operations;
 namespace PgCluster.Engine.Membership;
 
 /// <summary>Changes the settings of a member that were asked for; the others stay.</summary>
-public sealed class SetNodeOperation(ClusterScope cluster, ClusterConfig file, SetNodeRequest request)
+internal sealed class SetNodeOperation(ClusterScope cluster, ClusterConfig file, SetNodeRequest request)
     : MembershipOperation(cluster, file, request.Name, request.Why, request.Actor)
 {
     protected override string NothingToDo => $"nothing of {request.Name} would change";

@@ -3,49 +3,39 @@ using PgCluster.Engine.Rejoin;
 namespace PgCluster.Engine.Nodes;
 
 /// <summary>The commands that are the same under either manager.</summary>
-public abstract class AgentCommands : ICommonNodeAgent
+internal abstract class AgentCommands : ICommonNodeAgent
 {
     private readonly AgentContext _node;
 
     private protected AgentCommands(AgentContext node) => _node = node;
 
-    /// <summary>The node's name.</summary>
     public string Name => _node.Self.Name;
 
-    /// <inheritdoc/>
     public abstract Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken);
 
-    /// <inheritdoc/>
     public abstract Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken);
 
-    /// <inheritdoc/>
     public abstract Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken);
 
-    /// <inheritdoc/>
     public Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken) => _node.Server.GetUnloggedTablesAsync(cancellationToken);
 
-    /// <inheritdoc/>
     public async Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken) =>
         [.. (await _node.Server.GetOpenTransactionsAsync(olderThan, cancellationToken).ConfigureAwait(false)).Select(b => b with { Node = Name })];
 
-    /// <inheritdoc/>
     public async Task<int> TerminateSessionsAsync(OperationToken operation, IReadOnlyList<int> pids, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
         return await _node.Server.TerminateSessionsAsync(pids, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
         await _node.Server.CheckpointAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) => _node.Server.WaitForReplayAsync(lsn, cancellationToken);
 
-    /// <inheritdoc/>
     public async Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) =>
         await _node.Server.GetSessionsAsync(cancellationToken).ConfigureAwait(false);
 

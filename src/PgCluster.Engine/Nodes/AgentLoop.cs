@@ -5,7 +5,7 @@ using PgCluster.Engine.Store;
 namespace PgCluster.Engine.Nodes;
 
 /// <summary>The agent of one node under either manager: round after round, and at once when something has changed. It disposes neither the server nor the store.</summary>
-public abstract class AgentLoop
+internal abstract class AgentLoop
 {
     private string? _said;
 

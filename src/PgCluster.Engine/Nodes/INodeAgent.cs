@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Nodes;
 /// <param name="Id">Id of the operation's plan.</param>
 /// <param name="LockKey">The key that holds the lock.</param>
 /// <param name="LockRevision">Create-revision of that key.</param>
-public sealed record OperationToken(string Id, string LockKey, long LockRevision);
+internal sealed record OperationToken(string Id, string LockKey, long LockRevision);
 
 /// <summary>What a promotion did.</summary>
 /// <param name="Timeline">The new timeline.</param>
@@ -15,13 +15,13 @@ public sealed record OperationToken(string Id, string LockKey, long LockRevision
 /// <param name="Revision">Revision of the publication.</param>
 /// <param name="PromotedMs">Milliseconds until the server accepted writes.</param>
 /// <param name="PublishedMs">Milliseconds the publication took.</param>
-public sealed record Promotion(int Timeline, string Address, long Revision, double PromotedMs, double PublishedMs);
+internal sealed record Promotion(int Timeline, string Address, long Revision, double PromotedMs, double PublishedMs);
 
 /// <summary>
 /// The agent beside one PostgreSQL, under either manager. Errors are <see cref="PgClusterException"/>: <see cref="Reason.AgentUnreachable"/> when it does not answer,
 /// <see cref="Reason.LockLost"/> when it does not find the caller's lock in the store.
 /// </summary>
-public interface ICommonNodeAgent
+internal interface ICommonNodeAgent
 {
     /// <summary>What the agent sees now.</summary>
     Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken);
@@ -55,7 +55,7 @@ public interface ICommonNodeAgent
 }
 
 /// <summary>An agent that also starts, stops and promotes its server. Under Pacemaker these calls are answered with <see cref="Reason.NotSupportedHere"/>.</summary>
-public interface INodeAgent : ICommonNodeAgent
+internal interface INodeAgent : ICommonNodeAgent
 {
     /// <summary>
     /// Takes the node's standby off whatever it streams from, and says what it has. <see cref="Reason.PlanStale"/> while somebody leads: nothing was done.
@@ -89,7 +89,6 @@ public interface INodeAgent : ICommonNodeAgent
 
     /// <summary>What has to be known of the node before the cluster is taken under management. Changes nothing.</summary>
     /// <param name="others">The servers of the other nodes: whether this one gets in there.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken);
 
     /// <summary>

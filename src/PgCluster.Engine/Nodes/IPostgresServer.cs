@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Nodes;
 /// The PostgreSQL of this very machine: what an agent can see of it and do to it. Errors are <see cref="PgClusterException"/> with
 /// <see cref="Reason.PostgresUnavailable"/> or, when the token ended first, <see cref="OperationCanceledException"/>.
 /// </summary>
-public interface IPostgresServer : IAsyncDisposable
+internal interface IPostgresServer : IAsyncDisposable
 {
     /// <summary>Looks at process, data directory and, when it answers, the server itself. Never throws for a server that is down.</summary>
     Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken);
@@ -91,7 +91,6 @@ public interface IPostgresServer : IAsyncDisposable
     /// (<see cref="SlotName.Prefix"/>) that belong to none of them. On primary and standby. A slot that lost its WAL is made anew.
     /// </summary>
     /// <param name="nodes">The nodes that may stream from this server.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/> when two nodes would share a slot.</exception>
     Task EnsureSlotsAsync(IReadOnlyCollection<string> nodes, CancellationToken cancellationToken);
 
@@ -100,7 +99,6 @@ public interface IPostgresServer : IAsyncDisposable
     /// where that has none, to this server's own latest restart point.
     /// </summary>
     /// <param name="primarySlots">The primary's slots.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     Task AdvanceSlotsAsync(IReadOnlyList<ReplicationSlot> primarySlots, CancellationToken cancellationToken);
 
     /// <summary>Writes settings to postgresql.auto.conf, which wins over postgresql.conf, and has the server read them.</summary>
@@ -167,6 +165,5 @@ public interface IPostgresServer : IAsyncDisposable
 
     /// <summary>Everything that is asked of this server, and of its way to <paramref name="others"/>, before the cluster is taken under management.</summary>
     /// <param name="others">The servers of the other nodes.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken);
 }

@@ -10,7 +10,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Nodes;
 
 /// <summary>What an agent does for others: answers, votes, and the commands of whoever holds the cluster's lock.</summary>
-public sealed class NodeCommands : AgentCommands, INodeAgent
+internal sealed class NodeCommands : AgentCommands, INodeAgent
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
 
@@ -39,10 +39,8 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         }
     }
 
-    /// <inheritdoc/>
     public override async Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken) => _node.Describe(await _node.ProbeAsync(cancellationToken).ConfigureAwait(false));
 
-    /// <inheritdoc/>
     public async Task<PostgresShutdown> StopPrimaryAsync(OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken)
     {
         using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
@@ -83,17 +81,14 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         }
     }
 
-    /// <inheritdoc/>
     public Task<NodeReport> VoteAsync(CancellationToken cancellationToken) => _promotion.VoteAsync(cancellationToken);
 
-    /// <inheritdoc/>
     public Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken)
     {
         _failsafe.Vouch(leader, term, storeIsFull);
         return Task.CompletedTask;
     }
 
-    /// <inheritdoc/>
     public async Task<Promotion> PromoteAsync(OperationToken operation, CancellationToken cancellationToken)
     {
         using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
@@ -105,7 +100,6 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         return await _promotion.PromoteAndPublishAsync(decided, before).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task FollowAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         upstream = _node.Known(upstream);
@@ -126,11 +120,9 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         await UntilStreamingAsync(upstream, timeline, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken) =>
         await _node.Server.SurveyAsync([.. others.Select(o => _node.Known(o))], cancellationToken).ConfigureAwait(false) with { AgentVersion = _node.Version };
 
-    /// <inheritdoc/>
     public async Task AdoptAsync(OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         upstream = _node.Known(upstream);
@@ -154,7 +146,6 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         await UntilStreamingAsync(upstream, 0, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task<string> MakeServerAsync(OperationToken operation, string locale, string encoding, CancellationToken cancellationToken)
     {
         using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
@@ -163,7 +154,6 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         return await _node.Server.MakeNewAsync(NewServerOrder.For(_node.Config, _node.Self, operation.Id, locale, encoding), cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task BeginServerAsync(OperationToken operation, CancellationToken cancellationToken)
     {
         using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
@@ -176,7 +166,6 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         _node.Wake();
     }
 
-    /// <inheritdoc/>
     public async Task<bool> DiscardServerAsync(OperationToken operation, CancellationToken cancellationToken)
     {
         using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
@@ -214,11 +203,9 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         }
     }
 
-    /// <inheritdoc/>
     public override Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken) =>
         _rejoin.InspectAsync(_node.Known(upstream), cancellationToken);
 
-    /// <inheritdoc/>
     public override async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
         using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
@@ -233,7 +220,6 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         return await _rejoin.RunAsync(await WithSlotAsync(_node.Known(upstream), cancellationToken).ConfigureAwait(false), order, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken)
     {
         using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
@@ -259,12 +245,8 @@ public sealed class NodeCommands : AgentCommands, INodeAgent
         _node.Wake();
     }
 
-    /// <inheritdoc/>
-    public Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken)
-    {
-        ArgumentNullException.ThrowIfNull(request);
-        return _roles.AdjustAsync(request, cancellationToken);
-    }
+    public Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken) =>
+        _roles.AdjustAsync(request, cancellationToken);
 
     internal void ArmReturnTimer(string operationId, int? postmaster, TimeSpan expiry)
     {

@@ -157,12 +157,11 @@ internal sealed class NodeContext : AgentContext
     /// <summary>Whether the PostgreSQL of another node answers, asked directly, in a tenth of a lease.</summary>
     public async Task<bool> PostgresAnswersAsync(string name, CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(new LeaderTiming(Config.Leader.Ttl).StopBudget, Time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(new LeaderTiming(Config.Leader.Ttl).StopBudget, Time, cancellationToken);
         try
         {
             var upstream = UpstreamOf(name);
-            return await Peers.PostgresAnswersAsync(upstream.Host, upstream.Port, either.Token).WaitAsync(either.Token).ConfigureAwait(false);
+            return await Peers.PostgresAnswersAsync(upstream.Host, upstream.Port, budget.Token).WaitAsync(budget.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {

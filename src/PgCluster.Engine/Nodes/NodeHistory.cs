@@ -48,7 +48,6 @@ internal sealed class NodeHistory(string node, string cluster, IClusterStore sto
     public void Add(OperationReport report) => _due.Enqueue(report);
 
     /// <summary>The same for what is decided at every look anew: once, until the same kind of thing is about something else.</summary>
-    /// <param name="report">The report.</param>
     /// <param name="about">The term it is decided in, and the cause.</param>
     public void AddOnce(OperationReport report, string about)
     {

@@ -9,4 +9,4 @@ namespace PgCluster.Engine.Nodes;
 /// <param name="Cluster">Which database system the cluster is, as last read; null when nobody has said so.</param>
 /// <param name="LeaderlessSince">Timestamp since when nobody leads; 0 while somebody does. Of the machine's monotonic clock, which all its processes share.</param>
 /// <param name="StrandedSince">Timestamp since when this standby streams from nobody; 0 while it streams.</param>
-public sealed record NodeMemory(bool Starting, bool StoppedByAgent, bool? FoundRunning, ClusterIdentity? Cluster, long LeaderlessSince, long StrandedSince);
+internal sealed record NodeMemory(bool Starting, bool StoppedByAgent, bool? FoundRunning, ClusterIdentity? Cluster, long LeaderlessSince, long StrandedSince);

@@ -4,11 +4,10 @@ using System.Text.Json.Serialization;
 namespace PgCluster.Engine.Nodes;
 
 /// <summary>A node as its own agent describes it; published in the store and answered by the agent.</summary>
-/// <param name="Name">The node's name.</param>
 /// <param name="Postgres">Its server.</param>
 /// <param name="AgentVersion">Version of the agent.</param>
 /// <param name="ObservedAt">When, by the agent's clock.</param>
-public sealed record NodeReport(string Name, PostgresStatus Postgres, string AgentVersion, DateTimeOffset ObservedAt)
+internal sealed record NodeReport(string Name, PostgresStatus Postgres, string AgentVersion, DateTimeOffset ObservedAt)
 {
     /// <summary>Host and port of the server as the agent's own configuration has them: what clients are led to while it is the primary. Null from an agent before this version.</summary>
     public string? Address { get; init; }

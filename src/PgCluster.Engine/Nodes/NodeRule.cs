@@ -6,7 +6,7 @@ using PgCluster.Engine.Membership;
 namespace PgCluster.Engine.Nodes;
 
 /// <summary>What an agent does about its server.</summary>
-public enum NodeAction
+internal enum NodeAction
 {
     /// <summary>Nothing.</summary>
     None = 0,
@@ -66,7 +66,7 @@ public enum NodeAction
 /// <summary>What an agent knows when it decides.</summary>
 /// <param name="Self">Its node.</param>
 /// <param name="Server">Its server.</param>
-public sealed record NodeSituation(string Self, PostgresStatus Server)
+internal sealed record NodeSituation(string Self, PostgresStatus Server)
 {
     /// <summary>Which database system the cluster is; null when nobody has said so yet.</summary>
     public ClusterIdentity? Cluster { get; init; }
@@ -151,7 +151,7 @@ public sealed record NodeSituation(string Self, PostgresStatus Server)
 /// leader and nobody else; a server that a person stopped stays down until the agent is started again. A server of another cluster, and every server before the cluster is
 /// initialised, is none of its business.
 /// </summary>
-public static class NodeRule
+internal static class NodeRule
 {
     /// <summary>Decides.</summary>
     public static NodeAction Decide(NodeSituation s) =>

@@ -26,7 +26,6 @@ internal sealed class NodeSlots
     /// <summary>One look. What fails is logged once, and does not keep the agent from its work.</summary>
     /// <param name="server">The server, which runs.</param>
     /// <param name="leaderSlots">The leader's slots; null when this node leads, or nobody does.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     public async Task ReconcileAsync(PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, CancellationToken cancellationToken)
     {
         var kept = SlotRule.Kept(_node.Config, _node.Self.Name, server, _givenUp);

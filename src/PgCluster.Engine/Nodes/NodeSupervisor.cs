@@ -16,7 +16,7 @@ namespace PgCluster.Engine.Nodes;
 /// The agent of one node, manager native: watches its server and who leads, publishes the node's state and, as the leader, its
 /// address, and does what <see cref="NodeRule"/> says.
 /// </summary>
-public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
+internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 {
     // How long connections to a dead leader hang while a pooler cannot be paused; whoever starts the server by hand finds its port free after it.
     private static readonly TimeSpan HoldAtMost = TimeSpan.FromSeconds(1);
@@ -49,7 +49,6 @@ public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         NodeConfig self, ClusterMembership membership, IPostgresServer server, IClusterStore store, IClusterPeers peers, HealthWatch consensus, ILeaderGuard guard,
         TimeProvider time, ILogger<NodeSupervisor> logger, string version, string machine, IRoleHook? hook = null)
     {
-        ArgumentNullException.ThrowIfNull(membership);
         var config = membership.Config;
         _node = new NodeContext(self, membership, server, store, peers, consensus, guard, time, logger, version, machine);
         _roles = new RoleLoop(_node, _roleWatch, hook);
@@ -67,13 +66,11 @@ public sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         _redirects = new RedirectSettler(server, store, config.Failover.PauseExpiry, time, logger, config.Nodes);
     }
 
-    /// <inheritdoc/>
     public override NodeCommands Commands { get; }
 
     /// <summary>What the next one goes on from; final when this one has ended its work.</summary>
     public NodeMemory Memory => _node.Memory;
 
-    /// <inheritdoc/>
     public override LastLeader? LastLeader => _situation.LastLeader;
 
     private protected override AgentContext Node => _node;

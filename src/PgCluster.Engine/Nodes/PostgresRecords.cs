@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Nodes;
 
 /// <summary>How to stop a server: pg_ctl's modes without smart, which waits for clients for ever.</summary>
-public enum ShutdownMode
+internal enum ShutdownMode
 {
     /// <summary>Ends sessions, writes the shutdown checkpoint, waits until standbys have it.</summary>
     Fast = 0,
@@ -11,7 +11,7 @@ public enum ShutdownMode
 }
 
 /// <summary>What a data directory holds.</summary>
-public enum DataDirectoryState
+internal enum DataDirectoryState
 {
     /// <summary>Nobody has looked, or could.</summary>
     Unknown = 0,
@@ -31,27 +31,27 @@ public enum DataDirectoryState
 /// <param name="Host">Its host.</param>
 /// <param name="Port">Its port.</param>
 /// <param name="Slot">Physical slot to stream through (primary_slot_name), which has to be there; empty for none, null to leave the setting as it is.</param>
-public sealed record UpstreamAddress(string Name, string Host, int Port, string? Slot = null);
+internal sealed record UpstreamAddress(string Name, string Host, int Port, string? Slot = null);
 
 /// <summary>A standby that was taken off its upstream.</summary>
 /// <param name="Timeline">Timeline it received last.</param>
 /// <param name="ReceivedLsn">Where what it has on disk ends: nothing beyond was or will be acknowledged by it.</param>
 /// <param name="ReplayedLsn">Where its replay stood when the budget ended or nothing was left to replay.</param>
-public sealed record DetachedStandby(int Timeline, Lsn ReceivedLsn, Lsn ReplayedLsn);
+internal sealed record DetachedStandby(int Timeline, Lsn ReceivedLsn, Lsn ReplayedLsn);
 
 /// <summary>What a rewind or a clone did.</summary>
 /// <param name="Changed">False when pg_rewind found nothing to take back.</param>
 /// <param name="KeptDirectory">Where what was discarded lies now; null when nothing was kept.</param>
-public sealed record RejoinResult(bool Changed, string? KeptDirectory);
+internal sealed record RejoinResult(bool Changed, string? KeptDirectory);
 
 /// <summary>What pg_control says after a stop.</summary>
 /// <param name="Clean">True when the server shut down cleanly.</param>
 /// <param name="CheckpointLsn">Where the latest checkpoint record begins: after a clean stop, the shutdown checkpoint.</param>
 /// <param name="Timeline">Its timeline.</param>
-public sealed record PostgresShutdown(bool Clean, Lsn CheckpointLsn, int Timeline);
+internal sealed record PostgresShutdown(bool Clean, Lsn CheckpointLsn, int Timeline);
 
 /// <summary>Everything an agent sees of its server at one moment.</summary>
-public sealed record PostgresStatus
+internal sealed record PostgresStatus
 {
     /// <summary>The condition.</summary>
     public required NodeState State { get; init; }
@@ -141,14 +141,14 @@ public sealed record PostgresStatus
 /// <param name="SentLsn">Sent.</param>
 /// <param name="FlushLsn">Flushed by the standby.</param>
 /// <param name="ReplayLsn">Replayed by the standby.</param>
-public sealed record ReplicationPeer(string Name, string State, SyncState SyncState, Lsn? SentLsn, Lsn? FlushLsn, Lsn? ReplayLsn);
+internal sealed record ReplicationPeer(string Name, string State, SyncState SyncState, Lsn? SentLsn, Lsn? FlushLsn, Lsn? ReplayLsn);
 
 /// <summary>A row of pg_replication_slots.</summary>
 /// <param name="Name">slot_name.</param>
 /// <param name="Logical">True for a logical slot.</param>
 /// <param name="Active">In use now.</param>
 /// <param name="Synced">From PostgreSQL 17 on. Of a primary: marked, so that standbys copy it. Of a standby: a copy that is complete.</param>
-public sealed record ReplicationSlot(string Name, bool Logical, bool Active, bool Synced)
+internal sealed record ReplicationSlot(string Name, bool Logical, bool Active, bool Synced)
 {
     /// <summary>The oldest WAL it keeps; null when it keeps none, or lost it to max_slot_wal_keep_size.</summary>
     public Lsn? RestartLsn { get; init; }
@@ -158,4 +158,4 @@ public sealed record ReplicationSlot(string Name, bool Logical, bool Active, boo
 /// <param name="Name">The setting.</param>
 /// <param name="Value">Its value now.</param>
 /// <param name="NewValue">Its value after the restart, as it is written in the configuration; null when the server did not say.</param>
-public sealed record PendingSetting(string Name, string Value, string? NewValue);
+internal sealed record PendingSetting(string Name, string Value, string? NewValue);

@@ -5,10 +5,8 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Nodes;
 
 /// <summary>A node's report in the store: under a lease of its agent, of whom there is only one.</summary>
-/// <param name="node">The node.</param>
 /// <param name="place">Where this agent is, as its reports say.</param>
 /// <param name="timeToLive">How long the report outlives the agent.</param>
-/// <param name="store">The store.</param>
 internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, IClusterStore store) : IAsyncDisposable
 {
     /// <summary>The lease; null until the store has answered.</summary>

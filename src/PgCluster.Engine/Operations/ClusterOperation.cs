@@ -7,10 +7,10 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>A cluster with the nodes that it had at one moment, and the ways to them.</summary>
-public sealed record ClusterScope(IClusterStore Store, IClusterPeers Peers, ClusterConfig Config, TimeProvider Time);
+internal sealed record ClusterScope(IClusterStore Store, IClusterPeers Peers, ClusterConfig Config, TimeProvider Time);
 
 /// <summary>An operation on a cluster: it works under the cluster's lock, and its report goes to the cluster's history.</summary>
-public abstract class ClusterOperation(ClusterScope cluster, string why, string actor)
+internal abstract class ClusterOperation(ClusterScope cluster, string why, string actor)
     : Operation(cluster.Time, cluster.Config.Failover.UndoTimeout, why, actor)
 {
     private IStoreLock? _lock;

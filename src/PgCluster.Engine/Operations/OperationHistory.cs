@@ -5,7 +5,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>Reports as they stand in the history: JSON under a key that sorts by time. Whoever adds one takes away the oldest beyond <see cref="Most"/>.</summary>
-public static class OperationHistory
+internal static class OperationHistory
 {
     /// <summary>How many reports are kept.</summary>
     public const int Most = 1000;
@@ -13,21 +13,14 @@ public static class OperationHistory
     /// <summary>Adds a report to the history of the cluster.</summary>
     public static async Task AddAsync(IClusterStore store, OperationReport report, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(store);
-        ArgumentNullException.ThrowIfNull(report);
         await store.PutAsync(StoreKeys.History + report.Id, ToJson(report with { Certificate = store.Author }), null, cancellationToken).ConfigureAwait(false);
         await TrimAsync(store, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Adds what every agent finds out by itself, unless one of them has: the first one's words stand. False when it was not this one.</summary>
-    /// <param name="store">The store.</param>
-    /// <param name="report">The report.</param>
     /// <param name="about">What tells it from others of its kind: a term and a cause.</param>
-    /// <param name="cancellationToken">Ends the call.</param>
     public static async Task<bool> AddOnceAsync(IClusterStore store, OperationReport report, string about, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(store);
-        ArgumentNullException.ThrowIfNull(report);
         var key = StoreKeys.Reported + report.Kind;
         var last = await store.GetAsync(key, cancellationToken).ConfigureAwait(false);
         if (last?.Value == about)
@@ -46,7 +39,6 @@ public static class OperationHistory
     /// <summary>Takes away the oldest reports beyond <see cref="Most"/>, a few at a time: an old history is long.</summary>
     public static async Task TrimAsync(IClusterStore store, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(store);
         try
         {
             if (await store.ListSurplusAsync(StoreKeys.History, Most, cancellationToken).ConfigureAwait(false) is { Count: > 0 } surplus)
@@ -74,7 +66,6 @@ public static class OperationHistory
         }
     }
 
-    /// <summary>As JSON.</summary>
     public static string ToJson(OperationReport report) => JsonSerializer.Serialize(report, EngineJson.Default.OperationReport);
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>

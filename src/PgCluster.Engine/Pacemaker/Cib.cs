@@ -9,7 +9,7 @@ namespace PgCluster.Engine.Pacemaker;
 /// Pacemaker's cluster information base, as far as it is about PostgreSQL: who is a member, what the resource agents say of their servers, and what stands in the way of a failover. It is read from what
 /// <c>cibadmin --query --local</c> prints; schemas of Pacemaker 1.1 to 3.0 are understood.
 /// </summary>
-public sealed record Cib
+internal sealed record Cib
 {
     private XElement? _document;
 
@@ -44,7 +44,6 @@ public sealed record Cib
     /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>: it is no cluster information base.</exception>
     public static Cib Parse(string xml)
     {
-        ArgumentNullException.ThrowIfNull(xml);
         XElement cib;
         try
         {
@@ -150,12 +149,11 @@ public sealed record Cib
 }
 
 /// <summary>A node of Pacemaker's.</summary>
-public sealed record CibNode
+internal sealed record CibNode
 {
     /// <summary>Its id, which corosync knows it by too.</summary>
     public required string Id { get; init; }
 
-    /// <summary>Its name.</summary>
     public required string Name { get; init; }
 
     /// <summary>Whether it is a member now and its controller answers.</summary>
@@ -177,14 +175,14 @@ public sealed record CibNode
 /// <summary>Where a resource has to be, or must not be.</summary>
 /// <param name="Id">Its id.</param>
 /// <param name="Resource">What it is about.</param>
-public sealed record CibConstraint(string Id, string Resource);
+internal sealed record CibConstraint(string Id, string Resource);
 
 /// <summary>PostgreSQL as Pacemaker runs it.</summary>
 /// <param name="Name">The primitive; the attributes of the nodes begin with it.</param>
 /// <param name="Group">The clone around it, promotable or of the old kind <c>master</c>, which is what is moved; null when its instances cannot be promoted.</param>
 /// <param name="TemporaryDirectory">Where the agent keeps its lock file, on every node (<c>tmpdir</c>).</param>
 /// <param name="DataDirectory">The server's data directory, on every node (<c>pgdata</c>).</param>
-public sealed record PgsqlResource(string Name, string? Group, string TemporaryDirectory, string DataDirectory)
+internal sealed record PgsqlResource(string Name, string? Group, string TemporaryDirectory, string DataDirectory)
 {
     /// <summary>True when the resource agent has commits wait for a standby (<c>rep_mode</c>): it promotes nobody else.</summary>
     public bool IsSynchronous { get; init; }

@@ -4,14 +4,13 @@ namespace PgCluster.Engine.Pacemaker;
 /// Pacemaker as this very machine's tools show it and take orders for it. Errors are <see cref="PgClusterException"/>: <see cref="Reason.PacemakerUnavailable"/> when a tool fails or is late,
 /// <see cref="Reason.MissingProgram"/> when it is not installed.
 /// </summary>
-public interface IPacemaker
+internal interface IPacemaker
 {
     /// <summary>The cluster information base as this node has it; with what it says of quorum, which the reader has to mind.</summary>
     Task<Cib> ReadAsync(CancellationToken cancellationToken);
 
     /// <summary>A node's address, as corosync knows it.</summary>
     /// <param name="nodeId">Its id: digits.</param>
-    /// <param name="cancellationToken">Ends the call.</param>
     /// <exception cref="PgClusterException">Also <see cref="Reason.InvalidArgument"/>: that is no id; nothing was asked.</exception>
     Task<string> GetAddressAsync(string nodeId, CancellationToken cancellationToken);
 

@@ -6,7 +6,7 @@ namespace PgCluster.Engine.Pacemaker;
 /// What an agent does with Pacemaker for the holder of the cluster's lock. Errors as <see cref="INodeAgent"/>'s, and <see cref="Reason.PacemakerUnavailable"/>; <see cref="Reason.NoQuorum"/> on the side that
 /// has none.
 /// </summary>
-public interface IPacemakerAgent
+internal interface IPacemakerAgent
 {
     /// <summary>What Pacemaker would do when the primary were moved to <paramref name="target"/>, in its own words. Changes nothing.</summary>
     Task<IReadOnlyList<string>> SimulateMoveAsync(string target, CancellationToken cancellationToken);

@@ -8,7 +8,6 @@ internal static class PacemakerAgents
 {
     /// <summary>Asks one agent after the other until one does it.</summary>
     /// <param name="peers">The way to them.</param>
-    /// <param name="config">The cluster.</param>
     /// <param name="first">The node whose agent is asked first.</param>
     /// <param name="call">What is asked; asking twice has to be the same as asking once.</param>
     /// <exception cref="PgClusterException">What the first agent of ours said that has it refused; where none is ours or answers, why the first did not.</exception>
@@ -34,10 +33,7 @@ internal static class PacemakerAgents
     /// Has the constraint of a move taken back by whoever can. The agent that asked for it may be gone with its host, and then answers nothing at all: whoever is late is asked again after the others, for longer.
     /// </summary>
     /// <param name="peers">The way to them.</param>
-    /// <param name="config">The cluster.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="first">The node whose agent is asked first.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     /// <exception cref="PgClusterException">Nobody could, and why the first could not.</exception>
     public static async Task ClearMoveAsync(this IClusterPeers peers, ClusterConfig config, TimeProvider time, string first, CancellationToken cancellationToken)
     {
@@ -45,11 +41,10 @@ internal static class PacemakerAgents
         var toAsk = new Queue<(string Name, TimeSpan Patience)>(config.Nodes.Select(n => n.Name).OrderByDescending(n => n == first).Select(n => (n, config.Failover.HealthCheckTimeout)));
         while (toAsk.TryDequeue(out var agent) && !cancellationToken.IsCancellationRequested)
         {
-            using var budget = new CancellationTokenSource(agent.Patience, time);
-            using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+            using var budget = new TimeLimit(agent.Patience, time, cancellationToken);
             try
             {
-                await peers.Pacemaker(agent.Name).ClearMoveAsync(linked.Token).ConfigureAwait(false);
+                await peers.Pacemaker(agent.Name).ClearMoveAsync(budget.Token).ConfigureAwait(false);
                 return;
             }
             catch (PgClusterException e)

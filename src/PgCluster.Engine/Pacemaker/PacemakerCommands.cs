@@ -7,7 +7,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>What an agent does for others where Pacemaker is the manager.</summary>
-public sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
+internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
 {
     private static readonly TimeSpan BetweenProbes = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(500);
@@ -25,7 +25,6 @@ public sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
         _rejoin = new PacemakerRejoin(node, cleanups, oldPrimary);
     }
 
-    /// <inheritdoc/>
     public override async Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken)
     {
         // A Pacemaker that is slow must not make its agent look dead: then what was seen last counts, and soon that it is slow.
@@ -37,14 +36,12 @@ public sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
         return _node.Describe(status);
     }
 
-    /// <inheritdoc/>
     public async Task<IReadOnlyList<string>> SimulateMoveAsync(string target, CancellationToken cancellationToken)
     {
         var roles = await _node.RolesAsync(cancellationToken).ConfigureAwait(false);
         return await _node.Pacemaker.SimulateMoveAsync(roles.Resource.Group!, target, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task MoveAsync(OperationToken operation, string target, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
@@ -55,7 +52,6 @@ public sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
             ct => _node.Pacemaker.MoveAsync(roles.Resource.Group!, target, _node.Config.Failover.PauseExpiry, ct), cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task<Promotion> WaitForPromotionAsync(OperationToken operation, string node, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
@@ -87,21 +83,18 @@ public sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
         }
     }
 
-    /// <inheritdoc/>
     public async Task ClearMoveAsync(CancellationToken cancellationToken)
     {
         var roles = await _node.RolesAsync(cancellationToken).ConfigureAwait(false);
         await _cleanups.TakeBackAsync(new PendingCleanup(CleanupKind.Move, roles.Resource.Group!, "", 0), cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task SetStandbyAsync(OperationToken operation, string node, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
         await _cleanups.DoAsync(new PendingCleanup(CleanupKind.Standby, node, StoreKeys.SuspendedNodes + node, 0), cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task<string> SettleAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
@@ -124,11 +117,9 @@ public sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
         return held.Key;
     }
 
-    /// <inheritdoc/>
     public override async Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken) =>
         new(await _node.Server.InspectAsync(_node.Known(upstream), cancellationToken).ConfigureAwait(false), null);
 
-    /// <inheritdoc/>
     public override async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);

@@ -55,11 +55,10 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     private async Task<PreflightCheck> SimulateAsync(string target, CancellationToken cancellationToken)
     {
         const string Name = PreflightCheck.PacemakerWouldDo;
-        using var budget = new CancellationTokenSource(Config.Pacemaker.QueryTimeout * 3, Time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(Config.Pacemaker.QueryTimeout * 3, Time, cancellationToken);
         try
         {
-            var actions = await Peers.AnyAsync(Config, target, agent => agent.SimulateMoveAsync(target, linked.Token)).ConfigureAwait(false);
+            var actions = await Peers.AnyAsync(Config, target, agent => agent.SimulateMoveAsync(target, budget.Token)).ConfigureAwait(false);
             return actions.Count > 0
                 ? new PreflightCheck(Name, CheckStatus.Passed, string.Join("; ", actions))
                 : new PreflightCheck(Name, CheckStatus.Failed, $"Pacemaker would do nothing when it is asked to move the primary to {target}", "crm_simulate --live-check -s says what keeps it", Reason.TargetNotEligible);

@@ -17,7 +17,6 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
     /// <param name="before">The key as it stood before the look.</param>
     /// <param name="look">What Pacemaker says.</param>
     /// <param name="own">The server of this node: as the primary it is published once it accepts writes, and not before.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     public async Task ReconcileAsync(StoreEntry? before, PacemakerSnapshot look, PostgresStatus own, CancellationToken cancellationToken)
     {
         if (look.Roles?.Primary is { } primary && (primary.Node.Name != node.Self.Name || own is { Role: NodeRole.Primary, State: NodeState.Running }))
@@ -29,7 +28,6 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
     /// <summary>Writes the address of the primary where the key says another.</summary>
     /// <param name="before">The key as it stood before Pacemaker was asked; when it has changed since, nothing is written.</param>
     /// <param name="primary">Whom Pacemaker has as the primary.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     public async Task WriteAsync(StoreEntry? before, CibNode primary, CancellationToken cancellationToken)
     {
         var address = await AddressOfAsync(primary, cancellationToken).ConfigureAwait(false);

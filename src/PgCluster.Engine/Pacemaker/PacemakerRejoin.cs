@@ -100,7 +100,6 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
     /// <summary>Until Pacemaker has done its part. A server that is on its way may take as long as it needs, unless Pacemaker says that it failed.</summary>
     /// <param name="action">What Pacemaker has to do, as it calls that itself.</param>
     /// <param name="isSo">Whether it has.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     private async Task WaitAsync(string action, Func<PostgresStatus, bool> isSo, CancellationToken cancellationToken)
     {
         var patience = node.Config.Failover.FollowTimeout;

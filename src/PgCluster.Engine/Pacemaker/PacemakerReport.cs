@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>What an agent sees of Pacemaker at one moment; part of its report.</summary>
-public sealed record PacemakerReport
+internal sealed record PacemakerReport
 {
     /// <summary>Why Pacemaker could not be asked, or is not to be believed; null when neither.</summary>
     public string? Error { get; init; }

@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Pacemaker;
 /// </summary>
 /// <param name="Resource">The PostgreSQL this is about.</param>
 /// <param name="Servers">Its servers, in the order of the nodes.</param>
-public sealed record PacemakerRoles(PgsqlResource Resource, IReadOnlyList<PacemakerServer> Servers)
+internal sealed record PacemakerRoles(PgsqlResource Resource, IReadOnlyList<PacemakerServer> Servers)
 {
     /// <summary>The node that accepts writes; null between a demotion and the next promotion.</summary>
     public PacemakerServer? Primary => Servers.SingleOrDefault(s => s.Role == NodeRole.Primary);
@@ -23,7 +23,6 @@ public sealed record PacemakerRoles(PgsqlResource Resource, IReadOnlyList<Pacema
     /// <see cref="Reason.SplitBrain"/> when two nodes say that they are the primary.</exception>
     public static PacemakerRoles Of(Cib cib, PacemakerConfig? options = null)
     {
-        ArgumentNullException.ThrowIfNull(cib);
         if (!cib.HasQuorum)
         {
             throw new PgClusterException(Reason.NoQuorum, "Pacemaker reports no quorum on this side: what it says of roles is not to be believed");

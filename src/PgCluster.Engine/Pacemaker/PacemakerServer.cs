@@ -3,7 +3,7 @@ using System.Globalization;
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>One PostgreSQL as Pacemaker sees it.</summary>
-public sealed record PacemakerServer
+internal sealed record PacemakerServer
 {
     private const string Infinity = "INFINITY";
 

@@ -11,7 +11,7 @@ namespace PgCluster.Engine.Pacemaker;
 /// The agent of one node, manager pacemaker: Pacemaker decides who is the primary, and starts, stops and promotes servers. This publishes what it decides, keeps Pacemaker as the store asks for it, and has an old
 /// primary started again where that is safe.
 /// </summary>
-public sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
+internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
 {
     private readonly PacemakerContext _node;
     private readonly PacemakerPublisher _publisher;
@@ -24,7 +24,6 @@ public sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
     public PacemakerSupervisor(
         NodeConfig self, ClusterConfig config, IPostgresServer server, IServerProbe servers, IPacemaker pacemaker, IClusterStore store, TimeProvider time, ILogger<PacemakerSupervisor> logger, string version, string machine)
     {
-        ArgumentNullException.ThrowIfNull(config);
         _node = new PacemakerContext(self, config, server, servers, pacemaker, store, time, logger, version, machine);
         _publisher = new PacemakerPublisher(_node);
         _cleanups = new PendingCleanups(_node);
@@ -35,14 +34,12 @@ public sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
         Commands = new PacemakerCommands(_node, _publisher, _cleanups, _oldPrimary);
     }
 
-    /// <inheritdoc/>
     public override PacemakerCommands Commands { get; }
 
     private protected override AgentContext Node => _node;
 
     private protected override TimeSpan UntilNextRound => _node.Config.Pacemaker.PollInterval;
 
-    /// <inheritdoc/>
     public override async Task RunAsync(CancellationToken cancellationToken)
     {
         var watching = Task.WhenAll(

@@ -18,7 +18,6 @@ internal sealed class PendingCleanups(PacemakerContext node)
     /// <summary>One look at what is asked for and what is owed.</summary>
     /// <param name="look">What Pacemaker says.</param>
     /// <param name="isSuspended">Whether the cluster is suspended.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     public async Task ReconcileAsync(PacemakerSnapshot look, bool isSuspended, CancellationToken cancellationToken)
     {
         if (look.Roles is null)
@@ -146,7 +145,7 @@ internal sealed class PendingCleanups(PacemakerContext node)
 /// <param name="Target">The group that was moved, or the node that was put in standby; empty for maintenance.</param>
 /// <param name="While">The key: a lock, or a suspension.</param>
 /// <param name="Revision">Create-revision that the key has to have; 0 for any.</param>
-public sealed record PendingCleanup(CleanupKind Kind, string Target, string While, long Revision)
+internal sealed record PendingCleanup(CleanupKind Kind, string Target, string While, long Revision)
 {
     /// <summary>Prefix of their keys.</summary>
     public const string Prefix = "/pacemaker/";
@@ -154,7 +153,6 @@ public sealed record PendingCleanup(CleanupKind Kind, string Target, string Whil
     /// <summary>The key it stands under.</summary>
     public string Key => KeyOf(Kind, Target);
 
-    /// <summary>As JSON.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.PendingCleanup);
 
     /// <summary>The key of a cleanup.</summary>
@@ -166,7 +164,7 @@ public sealed record PendingCleanup(CleanupKind Kind, string Target, string Whil
 }
 
 /// <summary>What can be owed to Pacemaker.</summary>
-public enum CleanupKind
+internal enum CleanupKind
 {
     /// <summary>A constraint that a failover left: it is cleared.</summary>
     Move = 0,

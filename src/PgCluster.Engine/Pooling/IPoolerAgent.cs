@@ -4,7 +4,7 @@ namespace PgCluster.Engine.Pooling;
 /// The process that keeps the pauses of one pooler. Errors are <see cref="PgClusterException"/>: <see cref="Reason.PoolerUnreachable"/>,
 /// <see cref="Reason.PauseTimeout"/>, <see cref="Reason.LockHeld"/> when another lease holds the pooler.
 /// </summary>
-public interface IPoolerAgent
+internal interface IPoolerAgent
 {
     /// <summary>The pooler as its keeper sees it now.</summary>
     Task<PoolerInfo> GetAsync(CancellationToken cancellationToken);

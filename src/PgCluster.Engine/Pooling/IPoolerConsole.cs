@@ -4,7 +4,7 @@ namespace PgCluster.Engine.Pooling;
 /// The admin console of one PgBouncer. Every call is bounded by its token; errors are <see cref="PgClusterException"/> with
 /// <see cref="Reason.PoolerUnreachable"/>, or <see cref="Reason.PauseTimeout"/> from a pause whose token ended.
 /// </summary>
-public interface IPoolerConsole : IAsyncDisposable
+internal interface IPoolerConsole : IAsyncDisposable
 {
     /// <summary>
     /// Connects what a pause needs, and tries it: a pause after it begins with its first command. Costs nothing when that is connected, and does nothing while a pause is being made.
@@ -66,7 +66,7 @@ public interface IPoolerConsole : IAsyncDisposable
 /// <param name="CurrentConnections">Server connections open.</param>
 /// <param name="Paused">True under a pause of this database.</param>
 /// <param name="Disabled">True when new connections are refused.</param>
-public sealed record PoolerDatabase(
+internal sealed record PoolerDatabase(
     string Name, string? Host, int Port, string Database, string? PoolMode, int CurrentConnections, bool Paused, bool Disabled)
 {
     /// <summary>The name of the console's own database: fixed in PgBouncer.</summary>
@@ -82,7 +82,7 @@ public sealed record PoolerDatabase(
 /// <param name="Port">Its port.</param>
 /// <param name="InUse">True while clients wait for it: one is linked to it, or it is being connected to, of which there is only one at a time.</param>
 /// <param name="Client">The client that it works for, as the pooler calls it; empty for none.</param>
-public sealed record PoolerServer(string Database, string Address, int Port, bool InUse, string Client = "");
+internal sealed record PoolerServer(string Database, string Address, int Port, bool InUse, string Client = "");
 
 /// <summary>What a pooler is doing, as counts, and how it is set up.</summary>
 /// <param name="ClientsActive">Clients linked to a server connection or idle.</param>
@@ -90,7 +90,7 @@ public sealed record PoolerServer(string Database, string Address, int Port, boo
 /// <param name="ServersActive">Server connections linked to a client.</param>
 /// <param name="DefaultPoolMode">The pooler's own pool_mode.</param>
 /// <param name="Version">PgBouncer's version, for example 1.18.0.</param>
-public sealed record PoolerCounts(int ClientsActive, int ClientsWaiting, int ServersActive, string DefaultPoolMode, string Version)
+internal sealed record PoolerCounts(int ClientsActive, int ClientsWaiting, int ServersActive, string DefaultPoolMode, string Version)
 {
     /// <summary>What SHOW CONFIG says besides.</summary>
     public PoolerSettings? Settings { get; init; }

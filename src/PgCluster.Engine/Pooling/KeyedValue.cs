@@ -3,13 +3,12 @@ using System.Runtime.CompilerServices;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>A key's value at a revision.</summary>
-/// <param name="Key">The key.</param>
 /// <param name="Value">Its value; null when the key is absent. An empty value is a value.</param>
 /// <param name="Revision">The revision that made it so, or, of an absent key, at which it was not there.</param>
-public sealed record KeyedValue(string Key, string? Value, long Revision);
+internal sealed record KeyedValue(string Key, string? Value, long Revision);
 
 /// <summary>Filters over a sequence of keyed values; each remembers what it let through, key by key.</summary>
-public static class KeyedValueOperators
+internal static class KeyedValueOperators
 {
     /// <summary>Drops a value that equals the last one of its key. The first of a key passes whatever it is.</summary>
     public static async IAsyncEnumerable<KeyedValue> WithoutRepeats(
@@ -47,7 +46,6 @@ public static class KeyedValueOperators
     /// </summary>
     /// <param name="source">The values of the primary's key and of the redirect.</param>
     /// <param name="primaryKey">The primary's key.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     public static async IAsyncEnumerable<WantedTarget> AsWantedTargets(
         this IAsyncEnumerable<KeyedValue> source, string primaryKey, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {

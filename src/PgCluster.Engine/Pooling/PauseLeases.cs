@@ -12,7 +12,7 @@ namespace PgCluster.Engine.Pooling;
 /// <param name="console">Its console; the caller disposes it, after this keeper.</param>
 /// <param name="timeProvider">Clock of leases.</param>
 /// <param name="logger">Where every pause, resume and expiry is logged.</param>
-public sealed class PauseLeases(
+internal sealed class PauseLeases(
     string pooler, IPoolerConsole console, TimeProvider timeProvider, ILogger<PauseLeases> logger) : IAsyncDisposable
 {
     /// <summary>Longest expiry and timeout accepted.</summary>
@@ -163,7 +163,6 @@ public sealed class PauseLeases(
     /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>, naming the holder of a pause.</exception>
     public async Task<T> WhileServingAsync<T>(Func<Task<T>> work, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(work);
         await _commands.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
@@ -278,7 +277,6 @@ public sealed class PauseLeases(
     /// <summary>Goes on with what another process's keeper gave away, before anything is asked of this one.</summary>
     public void GoOnWith(KeptPause kept)
     {
-        ArgumentNullException.ThrowIfNull(kept);
         lock (_sync)
         {
             foreach (var id in kept.Finished)
@@ -601,11 +599,10 @@ public sealed class PauseLeases(
         await _commands.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
-            using var budget = new CancellationTokenSource(AttemptTimeout, timeProvider);
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, budget.Token);
+            using var budget = new TimeLimit(AttemptTimeout, timeProvider, cancellationToken);
             try
             {
-                return await command(either.Token).ConfigureAwait(false);
+                return await command(budget.Token).ConfigureAwait(false);
             }
             catch (OperationCanceledException exception) when (!cancellationToken.IsCancellationRequested)
             {

@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>The arguments of a PgBouncer, by the rules of getopt_long: short options in one word, long ones shortened, the value of -u.</summary>
-public static class PgBouncerArguments
+internal static class PgBouncerArguments
 {
     private const string Reboot = "reboot";
     private const string User = "user";

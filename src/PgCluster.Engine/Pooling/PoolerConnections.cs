@@ -33,11 +33,10 @@ internal sealed class PoolerConnections(IClusterStore store, IClusterPeers peers
         {
             try
             {
-                using var budget = new CancellationTokenSource(Interval, time);
-                using var either = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
-                var poolers = await ReadAsync(either.Token).ConfigureAwait(false);
+                using var budget = new TimeLimit(Interval, time, cancellationToken);
+                var poolers = await ReadAsync(budget.Token).ConfigureAwait(false);
                 Volatile.Write(ref _known, poolers);
-                await Task.WhenAll(poolers.Names.Select(name => poolers.Keeper(name).PreparePauseAsync(either.Token))).ConfigureAwait(false);
+                await Task.WhenAll(poolers.Names.Select(name => poolers.Keeper(name).PreparePauseAsync(budget.Token))).ConfigureAwait(false);
             }
             catch (Exception e) when (e is PgClusterException or OperationCanceledException)
             {

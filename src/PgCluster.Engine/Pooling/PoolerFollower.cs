@@ -9,7 +9,7 @@ namespace PgCluster.Engine.Pooling;
 /// because PgBouncer before 1.25 answers a RELOAD of a broken file as it does a good one. What fails is tried again for ever; a newer value takes the place of an
 /// older one at once. Keys that are gone or unreadable change nothing: the old state stays.
 /// </summary>
-public sealed class PoolerFollower(
+internal sealed class PoolerFollower(
     string pooler, IPoolerConsole console, IPoolerConfig config, PoolerFollowerOptions options, TimeProvider timeProvider, ILogger<PoolerFollower> logger)
 {
     // What every server has and tools connect to: it goes along.
@@ -36,7 +36,6 @@ public sealed class PoolerFollower(
 
     /// <summary>Waits until this revision, or a later one, is applied and confirmed.</summary>
     /// <param name="revision">The store's revision.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     public async Task<PoolerFollowerState> WaitForRevisionAsync(long revision, CancellationToken cancellationToken)
     {
         while (true)
@@ -162,18 +161,17 @@ public sealed class PoolerFollower(
     {
         var began = timeProvider.GetTimestamp();
         string error;
-        using var budget = new CancellationTokenSource(options.PoolerTimeout, timeProvider);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, budget.Token);
+        using var budget = new TimeLimit(options.PoolerTimeout, timeProvider, cancellationToken);
         var doing = "rendering its configuration";
         try
         {
-            await config.WriteAsync(target, either.Token).ConfigureAwait(false);
+            await config.WriteAsync(target, budget.Token).ConfigureAwait(false);
             doing = "waiting for its answer to RELOAD";
-            var complaint = await console.ReloadAsync(either.Token).ConfigureAwait(false);
+            var complaint = await console.ReloadAsync(budget.Token).ConfigureAwait(false);
             IReadOnlyList<PoolerDatabase> databases;
             while (true)
             {
-                databases = await console.ShowDatabasesAsync(either.Token).ConfigureAwait(false);
+                databases = await console.ShowDatabasesAsync(budget.Token).ConfigureAwait(false);
                 var strays = target.StraysAmong(databases);
                 if (strays.Length == 0)
                 {
@@ -181,12 +179,12 @@ public sealed class PoolerFollower(
                 }
 
                 doing = $"waiting for it to show the new address after RELOAD: still {strays}; its log says what is wrong with its configuration, and a database that is to lead elsewhere needs a PgBouncer of its own";
-                await Task.Delay(options.ConfirmInterval, timeProvider, either.Token).ConfigureAwait(false);
+                await Task.Delay(options.ConfirmInterval, timeProvider, budget.Token).ConfigureAwait(false);
             }
 
             PoolingLog.Followed(logger, pooler, target.ToString(), wanted.Revision, timeProvider.GetElapsedTime(began));
             doing = "rehearsing the announced redirect";
-            var objection = wanted.Announced is { } announced ? await RehearseAsync(announced, databases, either.Token).ConfigureAwait(false) : null;
+            var objection = wanted.Announced is { } announced ? await RehearseAsync(announced, databases, budget.Token).ConfigureAwait(false) : null;
             Change(state => state with
             {
                 Target = target,
@@ -258,7 +256,7 @@ public sealed class PoolerFollower(
 }
 
 /// <summary>How a pooler follows the primary.</summary>
-public sealed record PoolerFollowerOptions
+internal sealed record PoolerFollowerOptions
 {
     /// <summary>Budget of one attempt: render, reload and confirm.</summary>
     public TimeSpan PoolerTimeout { get; init; } = TimeSpan.FromSeconds(5);
@@ -271,7 +269,7 @@ public sealed record PoolerFollowerOptions
 }
 
 /// <summary>How far a pooler has followed what the store says.</summary>
-public sealed record PoolerFollowerState
+internal sealed record PoolerFollowerState
 {
     /// <summary>What the pooler was last confirmed to point to; null before the first time.</summary>
     public PoolerTarget? Target { get; init; }

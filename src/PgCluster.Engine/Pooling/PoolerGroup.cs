@@ -68,13 +68,12 @@ internal sealed class PoolerGroup
     /// </summary>
     public async Task RefuseUnplannedAsync(IEnumerable<string> planned, FailoverConfig options, TimeProvider time, CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(options.HealthCheckTimeout / 2, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(options.HealthCheckTimeout / 2, time, cancellationToken);
         var serving = await WhichAsync([.. Names.Except(planned)], async name =>
         {
             try
             {
-                return await Keeper(name).GetAsync(linked.Token).ConfigureAwait(false) is { State: PoolerState.Active, Obstacle: null };
+                return await Keeper(name).GetAsync(budget.Token).ConfigureAwait(false) is { State: PoolerState.Active, Obstacle: null };
             }
             catch (Exception e) when (e is PgClusterException or OperationCanceledException)
             {

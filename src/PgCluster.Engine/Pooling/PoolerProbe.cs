@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Pooling;
 /// <param name="keeper">Who keeps its pauses.</param>
 /// <param name="timeout">How long the console may take.</param>
 /// <param name="timeProvider">Clock of the timeout.</param>
-public sealed class PoolerProbe(
+internal sealed class PoolerProbe(
     PoolerIdentity identity, IPoolerConsole console, PauseLeases keeper, TimeSpan timeout, TimeProvider timeProvider)
 {
     /// <summary>What to do about several processes behind one port.</summary>
@@ -20,11 +20,10 @@ public sealed class PoolerProbe(
     /// <summary>Asks the console. Only the token's end is an exception.</summary>
     public async Task<PoolerInfo> ProbeAsync(CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(timeout, timeProvider);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, budget.Token);
+        using var budget = new TimeLimit(timeout, timeProvider, cancellationToken);
         try
         {
-            return Describe(_identity, await _console.LookAsync(either.Token).ConfigureAwait(false), keeper.Status);
+            return Describe(_identity, await _console.LookAsync(budget.Token).ConfigureAwait(false), keeper.Status);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -110,18 +109,16 @@ public sealed class PoolerProbe(
 }
 
 /// <summary>What a pooler is called and where it is: the part of <see cref="PoolerInfo"/> that is configured, not observed.</summary>
-/// <param name="Cluster">The cluster's name.</param>
-/// <param name="Name">The pooler's name.</param>
 /// <param name="Host">Host name or address its clients connect to.</param>
 /// <param name="Port">TCP port its clients connect to.</param>
 /// <param name="Node">The PostgreSQL node it stands beside; null for an application host's.</param>
 /// <param name="Keeper">host:port of the process that keeps its pauses.</param>
-public sealed record PoolerIdentity(string Cluster, string Name, string Host, int Port, string? Node, string Keeper);
+internal sealed record PoolerIdentity(string Cluster, string Name, string Host, int Port, string? Node, string Keeper);
 
 /// <summary>A PgBouncer as a new connection to its console finds it: what is asked over an old one may be true for that one alone.</summary>
 /// <param name="Databases">SHOW DATABASES.</param>
 /// <param name="Counts">SHOW POOLS and SHOW CONFIG.</param>
-public sealed record PoolerSight(IReadOnlyList<PoolerDatabase> Databases, PoolerCounts Counts)
+internal sealed record PoolerSight(IReadOnlyList<PoolerDatabase> Databases, PoolerCounts Counts)
 {
     /// <summary>One that ends and does not say more.</summary>
     public static readonly PoolerSight Ending = new([], new PoolerCounts(0, 0, 0, "", "")) { IsEnding = true };

@@ -4,7 +4,7 @@ using System.Text.Json;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>Whether a PgBouncer may be replaced by a new process without its clients noticing, and what the new one has otherwise.</summary>
-public static class PoolerRestartRule
+internal static class PoolerRestartRule
 {
     // The last one with -R, SUSPEND and SHOW FDS is 1.25.
     private const int Without = 26;
@@ -16,7 +16,6 @@ public static class PoolerRestartRule
     public static bool HasTakeover(params IEnumerable<string> versions) => !versions.Any(version => PoolerSetup.IsAtLeast(version, 1, Without));
 
     /// <summary>Why a process cannot let its clients leave and be started again; null when nothing is in the way.</summary>
-    /// <param name="pooler">Its name.</param>
     /// <param name="version">The version that runs.</param>
     /// <param name="sharesPort">Whether another process takes new clients meanwhile, and the console that is spoken to is this one's own.</param>
     public static PgClusterException? ObjectionToRolling(string pooler, string version, bool sharesPort) =>
@@ -26,7 +25,6 @@ public static class PoolerRestartRule
             + "each with an entry in [[poolers]] whose socket_directory is its own unix_socket_dir");
 
     /// <summary>Why not, as far as the console knows it; null when nothing is in the way.</summary>
-    /// <param name="pooler">Its name.</param>
     /// <param name="look">What its console says.</param>
     /// <param name="mayDrop">Whether clients that cannot be handed over may be dropped.</param>
     public static PgClusterException? ObjectionOf(string pooler, PoolerSnapshot look, bool mayDrop)
@@ -56,7 +54,6 @@ public static class PoolerRestartRule
         $"{look.Waiting} of its clients wait for a connection to a server all the time, and PgBouncer does not hand those over: try it again when it is less busy, or raise default_pool_size"));
 
     /// <summary>Why not, as far as the host knows it; null when nothing is in the way.</summary>
-    /// <param name="pooler">Its name.</param>
     /// <param name="look">What its console says.</param>
     /// <param name="process">Its process.</param>
     /// <param name="keeper">The process that would start the new one.</param>
@@ -124,7 +121,7 @@ public static class PoolerRestartRule
 }
 
 /// <summary>What a PgBouncer's console says of everything that a new process has to take over.</summary>
-public sealed record PoolerSnapshot
+internal sealed record PoolerSnapshot
 {
     /// <summary>PgBouncer's version.</summary>
     public required string Version { get; init; }
@@ -174,12 +171,12 @@ public sealed record PoolerSnapshot
 /// <param name="Unit">The systemd service it runs in; empty for none.</param>
 /// <param name="OpenFiles">How many files it may have open; of the keeper, what it starts.</param>
 /// <param name="ErrorFile">The file its standard error goes to, /dev/null included; empty when that is a terminal or a pipe.</param>
-public sealed record PoolerProcess(int Pid, string Program, IReadOnlyList<string> Arguments, uint UserId, string Unit, long OpenFiles, string ErrorFile);
+internal sealed record PoolerProcess(int Pid, string Program, IReadOnlyList<string> Arguments, uint UserId, string Unit, long OpenFiles, string ErrorFile);
 
 /// <summary>A PgBouncer as it says it is set up.</summary>
 /// <param name="Version">Its version, for example 1.18.0.</param>
 /// <param name="Settings">SHOW CONFIG: all settings that it knows.</param>
-public sealed record PoolerSetup(string Version, IReadOnlyDictionary<string, string> Settings)
+internal sealed record PoolerSetup(string Version, IReadOnlyDictionary<string, string> Settings)
 {
     /// <summary>True when it is of that version or a later one.</summary>
     public bool IsAtLeast(int major, int minor) => IsAtLeast(Version, major, minor);
@@ -190,16 +187,14 @@ public sealed record PoolerSetup(string Version, IReadOnlyDictionary<string, str
     /// <summary>Whether a version, such as 1.25.2, is that one or a later one.</summary>
     public static bool IsAtLeast(string version, int major, int minor)
     {
-        ArgumentNullException.ThrowIfNull(version);
         var numbers = version.Split('.').Select(part => int.TryParse(string.Concat(part.TakeWhile(char.IsAsciiDigit)), out var number) ? number : 0).Append(0).ToArray();
         return (numbers[0], numbers[1]).CompareTo((major, minor)) >= 0;
     }
 }
 
 /// <summary>A <see cref="PoolerRestart"/> as JSON.</summary>
-public static class PoolerRestartJson
+internal static class PoolerRestartJson
 {
-    /// <summary>As JSON.</summary>
     public static string ToJson(PoolerRestart restart) => JsonSerializer.Serialize(restart, EngineJson.Default.PoolerRestart);
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>

@@ -5,10 +5,9 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>Where a pooler is to lead.</summary>
-/// <param name="Address">The server.</param>
 /// <param name="Database">The server's database for the template; null for the configured one.</param>
 /// <param name="InsteadOf">A database of the server that it must not lead to any more; null for none.</param>
-public sealed record PoolerTarget(PrimaryAddress Address, string? Database = null, string? InsteadOf = null)
+internal sealed record PoolerTarget(PrimaryAddress Address, string? Database = null, string? InsteadOf = null)
 {
     /// <summary>host:port, with the database where it is not the configured one.</summary>
     public override string ToString() => Address.ToHostAndPort() + (Database is null ? "" : "/" + Database);
@@ -29,7 +28,7 @@ public sealed record PoolerTarget(PrimaryAddress Address, string? Database = nul
 /// <param name="Target">Where to; null when it cannot be told, and then the pooler keeps what it leads to.</param>
 /// <param name="Announced">The redirect that is announced and not in force; null when none is.</param>
 /// <param name="Problem">Why there is no target; null when there is one.</param>
-public sealed record WantedTarget(long Revision, PoolerTarget? Target, Redirect? Announced = null, string? Problem = null)
+internal sealed record WantedTarget(long Revision, PoolerTarget? Target, Redirect? Announced = null, string? Problem = null)
 {
     /// <summary>
     /// The active redirect, else the primary. A redirect that cannot be read is not taken for none: clients would go back to a database they left.

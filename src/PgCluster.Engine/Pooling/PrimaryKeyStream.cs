@@ -9,7 +9,7 @@ namespace PgCluster.Engine.Pooling;
 /// The keys that say where poolers lead, followed: what each is now, then every change, by a watch with a poll as safety net. Errors of the store are
 /// logged and outlived.
 /// </summary>
-public sealed class PrimaryKeyStream(
+internal sealed class PrimaryKeyStream(
     IClusterStore store, IReadOnlyList<string> keys, TimeSpan pollInterval, TimeSpan getTimeout, TimeProvider time, ILogger<PrimaryKeyStream> logger)
 {
     private static readonly TimeSpan WatchRetry = TimeSpan.FromSeconds(1);

@@ -11,7 +11,7 @@ namespace PgCluster.Engine.Pooling;
 /// <param name="Rehearsed">The announced run whose redirect it has tried on paper; null for none.</param>
 /// <param name="Objection">Why it could not follow that redirect; null when it could.</param>
 /// <param name="Mistake">What in its template keeps it from leading to the next primary, with file and line; null when nothing does.</param>
-public sealed record ProxyReport(
+internal sealed record ProxyReport(
     string Pooler, long Revision, string? Address, string? Error, string Version, Guid? Rehearsed = null, string? Objection = null, string? Mistake = null)
 {
     /// <summary>As JSON, as it stands in the store.</summary>
@@ -22,9 +22,8 @@ public sealed record ProxyReport(
 }
 
 /// <summary>A pooler as its keeper registers it in the store: <see cref="PoolerInfo"/> as JSON.</summary>
-public static class PoolerRegistration
+internal static class PoolerRegistration
 {
-    /// <summary>As JSON.</summary>
     public static string ToJson(PoolerInfo pooler) => JsonSerializer.Serialize(pooler, EngineJson.Default.PoolerInfo);
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>

@@ -4,14 +4,12 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Pooling;
 
 /// <summary>Looks at a pooler's template again and again: what is wrong with it has to be known before the pooler is to lead to a new primary, while clients wait for that.</summary>
-/// <param name="pooler">The pooler's name.</param>
 /// <param name="console">Its console.</param>
 /// <param name="config">Its template.</param>
 /// <param name="primaries">Whoever may be the primary.</param>
 /// <param name="timeout">How long the console may take.</param>
-/// <param name="timeProvider">The clock.</param>
 /// <param name="logger">Where every new mistake is logged.</param>
-public sealed class TemplateWatch(
+internal sealed class TemplateWatch(
     string pooler, IPoolerConsole console, IPoolerConfig config, IReadOnlyCollection<PrimaryAddress> primaries, TimeSpan timeout, TimeProvider timeProvider, ILogger<TemplateWatch> logger)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
@@ -42,11 +40,10 @@ public sealed class TemplateWatch(
 
     private async Task<PoolerSetup?> AskAsync(CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(timeout, timeProvider);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, budget.Token);
+        using var budget = new TimeLimit(timeout, timeProvider, cancellationToken);
         try
         {
-            return await console.ShowConfigAsync(either.Token).ConfigureAwait(false);
+            return await console.ShowConfigAsync(budget.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is PgClusterException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
         {

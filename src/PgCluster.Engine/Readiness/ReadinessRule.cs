@@ -8,15 +8,13 @@ namespace PgCluster.Engine.Readiness;
 /// What a node lacks until it is ready: its agent answers, its PostgreSQL runs in the role that the cluster gives it, a standby streams from the primary on its timeline, it is in service,
 /// and the observers agree that it is well. Pure: everything it knows is in the look.
 /// </summary>
-public static class ReadinessRule
+internal static class ReadinessRule
 {
     /// <summary>What it lacks, each in words; none when it is what is asked for. What follows from something else that is missing is not said.</summary>
     /// <param name="look">What was found.</param>
-    /// <param name="name">The node.</param>
     /// <param name="condition">What it is to be.</param>
     public static NodeReadiness Judge(ReadinessSnapshot look, string name, NodeCondition condition)
     {
-        ArgumentNullException.ThrowIfNull(look);
         if (look.View.Nodes.FirstOrDefault(n => n.Name == name) is not { } node)
         {
             return new NodeReadiness(name, ["is no node of the cluster"]);
@@ -88,6 +86,5 @@ public static class ReadinessRule
 
 /// <summary>What one look found of everything that nodes can be waited for.</summary>
 /// <param name="Manager">What holds the cluster together: who says which node is the primary.</param>
-/// <param name="View">The cluster.</param>
 /// <param name="Consensus">What the observers agree on; null when that is not known.</param>
-public sealed record ReadinessSnapshot(ClusterManager Manager, ClusterView View, ConsensusView? Consensus);
+internal sealed record ReadinessSnapshot(ClusterManager Manager, ClusterView View, ConsensusView? Consensus);

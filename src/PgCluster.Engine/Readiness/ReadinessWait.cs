@@ -5,8 +5,7 @@ namespace PgCluster.Engine.Readiness;
 
 /// <summary>Looks again and again until all nodes that are waited for are ready in one and the same look.</summary>
 /// <param name="look">Looks at the cluster.</param>
-/// <param name="time">The clock.</param>
-public sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapshot>> look, TimeProvider time)
+internal sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapshot>> look, TimeProvider time)
 {
     /// <summary>The longest wait.</summary>
     public static readonly TimeSpan Longest = TimeSpan.FromDays(7);
@@ -20,20 +19,17 @@ public sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapshot
     /// <param name="condition">What for.</param>
     /// <param name="timeout">How long: 1 ms to <see cref="Longest"/>.</param>
     /// <param name="looked">Told after each look what each node lacks.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotReady"/>, <see cref="Reason.NodeNotFound"/> or <see cref="Reason.InvalidArgument"/>.</exception>
     public async Task<ClusterView> RunAsync(
         IReadOnlyCollection<string>? names, NodeCondition condition, TimeSpan timeout, Action<IReadOnlyList<NodeReadiness>> looked, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(looked);
         if (timeout < Shortest || timeout > Longest)
         {
             throw new PgClusterException(Reason.InvalidArgument, string.Create(
                 CultureInfo.InvariantCulture, $"nodes can be waited for 1 ms to {Longest.TotalDays} days, not for {timeout.TotalSeconds:0.#######} s"));
         }
 
-        using var budget = new CancellationTokenSource(timeout, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(timeout, time, cancellationToken);
         IReadOnlyList<NodeReadiness>? last = null;
         var silence = "no look at them came to its end";
         try
@@ -42,7 +38,7 @@ public sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapshot
             {
                 try
                 {
-                    var found = await look(either.Token).ConfigureAwait(false);
+                    var found = await look(budget.Token).ConfigureAwait(false);
                     last = [.. Chosen(found.View, names).Select(n => ReadinessRule.Judge(found, n, condition))];
                     looked(last);
                     if (last.All(n => n.IsReady))
@@ -56,10 +52,10 @@ public sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapshot
                     silence = e.Message;
                 }
 
-                await Task.Delay(Poll, time, either.Token).ConfigureAwait(false);
+                await Task.Delay(Poll, time, budget.Token).ConfigureAwait(false);
             }
         }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested && budget.IsCancellationRequested)
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested && budget.IsOver)
         {
             throw TooLate(last, silence, timeout);
         }

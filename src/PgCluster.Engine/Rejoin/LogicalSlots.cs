@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Rejoin;
 /// <summary>
 /// Which logical slots go along with the primary's role. From PostgreSQL 17 on a standby copies those that are marked, and the agents see to all that it needs for it; before, they are lost.
 /// </summary>
-public static partial class LogicalSlots
+internal static partial class LogicalSlots
 {
     /// <summary>The first major version whose standbys copy logical slots.</summary>
     public const int FirstVersion = 17;
@@ -17,13 +17,9 @@ public static partial class LogicalSlots
     private const string WaitedFor = "synchronized_standby_slots";
 
     /// <summary>The settings that this server lacks; empty when there is nothing to do.</summary>
-    /// <param name="config">The cluster.</param>
-    /// <param name="server">The server.</param>
     /// <param name="leaderSlots">The leader's slots; null when this server leads.</param>
     public static IReadOnlyDictionary<string, string> MissingSettings(ClusterConfig config, PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots)
     {
-        ArgumentNullException.ThrowIfNull(config);
-        ArgumentNullException.ThrowIfNull(server);
         var wanted = new Dictionary<string, string>(StringComparer.Ordinal);
         if (!AreKept(config, server))
         {
@@ -45,26 +41,19 @@ public static partial class LogicalSlots
     }
 
     /// <summary>The leader's slots that no standby would copy yet. Those of a table's first copy are left alone: it would begin anew.</summary>
-    public static IEnumerable<string> Unmarked(ClusterConfig config, PostgresStatus leader)
-    {
-        ArgumentNullException.ThrowIfNull(leader);
-        return AreKept(config, leader) ? leader.Slots.Where(s => s is { Logical: true, Synced: false } && !TableCopy().IsMatch(s.Name)).Select(s => s.Name) : [];
-    }
+    public static IEnumerable<string> Unmarked(ClusterConfig config, PostgresStatus leader) =>
+        AreKept(config, leader) ? leader.Slots.Where(s => s is { Logical: true, Synced: false } && !TableCopy().IsMatch(s.Name)).Select(s => s.Name) : [];
 
     /// <summary>The primary's logical slots that would not be there if this server led.</summary>
     public static IReadOnlyList<string> LostWith(PostgresStatus primary, PostgresStatus? next)
     {
-        ArgumentNullException.ThrowIfNull(primary);
         var copied = next?.Slots.Where(s => s is { Logical: true, Synced: true }).Select(s => s.Name).ToHashSet(StringComparer.Ordinal) ?? [];
         return [.. primary.Slots.Where(s => s.Logical && !copied.Contains(s.Name)).Select(s => s.Name)];
     }
 
     /// <summary>Whether this server's standbys can copy logical slots at all.</summary>
-    public static bool CanBeCopied(PostgresStatus server)
-    {
-        ArgumentNullException.ThrowIfNull(server);
-        return int.TryParse(server.ServerVersion?.Split('.')[0], NumberStyles.None, CultureInfo.InvariantCulture, out var major) && major >= FirstVersion;
-    }
+    public static bool CanBeCopied(PostgresStatus server) =>
+        int.TryParse(server.ServerVersion?.Split('.')[0], NumberStyles.None, CultureInfo.InvariantCulture, out var major) && major >= FirstVersion;
 
     private static bool AreKept(ClusterConfig config, PostgresStatus server) => config.Rejoin is { Slots: true, LogicalSlots: true } && CanBeCopied(server);
 

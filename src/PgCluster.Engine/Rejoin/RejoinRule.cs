@@ -6,13 +6,11 @@ namespace PgCluster.Engine.Rejoin;
 /// The rule by which a node comes back as a standby: follow when everything it has is part of the upstream's history, else take back what is not
 /// (pg_rewind), else start from a new copy; that also where the upstream no longer has the WAL it needs next. WAL that only this node has is never silently kept: a standby that replays it can never stream again.
 /// </summary>
-public static class RejoinRule
+internal static class RejoinRule
 {
     /// <summary>How this node can follow that upstream.</summary>
     public static RejoinPlan Decide(RejoinSituation situation, RejoinOptions options)
     {
-        ArgumentNullException.ThrowIfNull(situation);
-        ArgumentNullException.ThrowIfNull(options);
         var plan = DecideIfItCanBeCopied(situation, options);
         return plan.Method == RejoinMethod.Clone && (situation.Node.CopyObstacle ?? situation.Upstream.CopyObstacle) is { } obstacle
             ? plan with { Method = RejoinMethod.Impossible, Why = $"{plan.Why}, and no new copy can be made: {obstacle}" }
@@ -139,12 +137,12 @@ public static class RejoinRule
 /// <param name="DiscardedFrom">Where the WAL that would be lost begins; null when none would be, or unknown.</param>
 /// <param name="DiscardedTo">Where it ends.</param>
 /// <param name="KeepCopy">True when what is lost is to be kept beside the data directory.</param>
-public sealed record RejoinPlan(
+internal sealed record RejoinPlan(
     RejoinMethod Method, string Why, Lsn? Fork = null, int? DiscardedTimeline = null, long? DiscardedBytes = null,
     Lsn? DiscardedFrom = null, Lsn? DiscardedTo = null, bool KeepCopy = false);
 
 /// <summary>How a node becomes a standby again.</summary>
-public enum RejoinMethod
+internal enum RejoinMethod
 {
     /// <summary>Not at all, as things are.</summary>
     Impossible = 0,

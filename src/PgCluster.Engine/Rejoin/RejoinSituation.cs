@@ -5,7 +5,7 @@ namespace PgCluster.Engine.Rejoin;
 /// <summary>A node and the server it is to follow, seen one right after the other.</summary>
 /// <param name="Node">The node that wants to come back.</param>
 /// <param name="Upstream">The server to stream from.</param>
-public sealed record RejoinSituation(RejoinNode Node, RejoinUpstream Upstream)
+internal sealed record RejoinSituation(RejoinNode Node, RejoinUpstream Upstream)
 {
     /// <summary>As JSON, as an agent answers.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.RejoinSituation);
@@ -15,7 +15,7 @@ public sealed record RejoinSituation(RejoinNode Node, RejoinUpstream Upstream)
 }
 
 /// <summary>What is known of the node that wants to come back.</summary>
-public sealed record RejoinNode
+internal sealed record RejoinNode
 {
     /// <summary>False when there is no data directory that PostgreSQL could start from.</summary>
     public bool HasData { get; init; } = true;
@@ -55,11 +55,10 @@ public sealed record RejoinNode
 }
 
 /// <summary>What is known of the server to stream from.</summary>
-/// <param name="Name">The node's name.</param>
 /// <param name="SystemIdentifier">Its system identifier.</param>
 /// <param name="History">The timelines its WAL went through.</param>
 /// <param name="Position">Where its WAL ended when it was asked, after the other node was looked at.</param>
-public sealed record RejoinUpstream(string Name, string SystemIdentifier, TimelineHistory History, Lsn Position)
+internal sealed record RejoinUpstream(string Name, string SystemIdentifier, TimelineHistory History, Lsn Position)
 {
     /// <summary>Where the oldest WAL begins that it still has; null when that is not known.</summary>
     public Lsn? OldestWal { get; init; }
@@ -72,7 +71,7 @@ public sealed record RejoinUpstream(string Name, string SystemIdentifier, Timeli
 }
 
 /// <summary>What may be done to bring a node back.</summary>
-public sealed record RejoinOptions
+internal sealed record RejoinOptions
 {
     /// <summary>pg_rewind may be used.</summary>
     public bool AllowRewind { get; init; } = true;

@@ -7,7 +7,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Rejoin;
 
 /// <summary>Decides whether a node may be brought back, and how. Pure: everything it knows is in the view and in what the node's agent found.</summary>
-public static class RepairChecks
+internal static class RepairChecks
 {
     /// <summary>Why the node's agent need not be asked, or null when it has to be: the plan then needs what it finds.</summary>
     public static RepairPlan? BeforeInspection(ClusterView view, RepairRequest request)

@@ -5,7 +5,7 @@ using PgCluster.Engine.State;
 namespace PgCluster.Engine.Rejoin;
 
 /// <summary>Has a node's agent bring its server back as a standby. A run that is stopped leaves the node to its agent, or to another repair.</summary>
-public sealed class RepairOperation(ClusterScope cluster, RepairRequest request)
+internal sealed class RepairOperation(ClusterScope cluster, RepairRequest request)
     : ClusterOperation(cluster, request.Why, request.Actor), IOperation<RepairPlan>
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
@@ -50,11 +50,10 @@ public sealed class RepairOperation(ClusterScope cluster, RepairRequest request)
 
     private async Task<RejoinInspection> InspectAsync(string leader, CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(Options.FollowTimeout, Time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(Options.FollowTimeout, Time, cancellationToken);
         try
         {
-            return await Peers.Node(request.Node).InspectRejoinAsync(AddressOf(leader), linked.Token).ConfigureAwait(false);
+            return await Peers.Node(request.Node).InspectRejoinAsync(AddressOf(leader), budget.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

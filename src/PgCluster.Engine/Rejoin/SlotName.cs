@@ -1,7 +1,7 @@
 namespace PgCluster.Engine.Rejoin;
 
 /// <summary>Names of the physical replication slots that keep WAL for the cluster's nodes.</summary>
-public static class SlotName
+internal static class SlotName
 {
     /// <summary>What the name of every slot of ours begins with; other slots are never touched.</summary>
     public const string Prefix = "pgcluster_";
@@ -30,7 +30,6 @@ public static class SlotName
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/> when two nodes would share one.</exception>
     public static IReadOnlyDictionary<string, string> OfAll(IEnumerable<string> nodes)
     {
-        ArgumentNullException.ThrowIfNull(nodes);
         var slots = new Dictionary<string, string>(StringComparer.Ordinal);
         var owners = new Dictionary<string, string>(StringComparer.Ordinal);
         foreach (var node in nodes.Distinct(StringComparer.Ordinal))

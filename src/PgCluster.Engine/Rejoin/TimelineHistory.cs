@@ -5,7 +5,7 @@ namespace PgCluster.Engine.Rejoin;
 /// <summary>The line of timelines that led to a server's own.</summary>
 /// <param name="Timeline">The timeline the server is on.</param>
 /// <param name="Switches">Its ancestors, oldest first, each with its end.</param>
-public sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitch> Switches)
+internal sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitch> Switches)
 {
     /// <summary>Name of its file in pg_wal. Timeline 1 has none.</summary>
     public static string FileName(int timeline) => string.Create(CultureInfo.InvariantCulture, $"{timeline:X8}.history");
@@ -14,7 +14,6 @@ public sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitch>
     /// <exception cref="FormatException">A line is not of that form.</exception>
     public static TimelineHistory Parse(int timeline, string text)
     {
-        ArgumentNullException.ThrowIfNull(text);
         var switches = new List<TimelineSwitch>();
         foreach (var line in text.Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
         {
@@ -58,7 +57,6 @@ public sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitch>
     /// <summary>Where this line and another part; null when they have nothing in common.</summary>
     public TimelineFork? ForkFrom(TimelineHistory other)
     {
-        ArgumentNullException.ThrowIfNull(other);
         TimelineFork? fork = null;
         for (var i = 0; TimelineAt(i) is { } timeline && timeline == other.TimelineAt(i); i++)
         {
@@ -85,9 +83,9 @@ public sealed record TimelineHistory(int Timeline, IReadOnlyList<TimelineSwitch>
 /// <summary>Where a timeline ended: one line of a history file.</summary>
 /// <param name="Timeline">The timeline that ended.</param>
 /// <param name="Lsn">The first position that belongs to the next one.</param>
-public sealed record TimelineSwitch(int Timeline, Lsn Lsn);
+internal sealed record TimelineSwitch(int Timeline, Lsn Lsn);
 
 /// <summary>How far two servers have the same WAL.</summary>
 /// <param name="Timeline">The last timeline they have in common.</param>
 /// <param name="Lsn">Where they part; null when both are still on that timeline, so that only one can be ahead of the other.</param>
-public sealed record TimelineFork(int Timeline, Lsn? Lsn);
+internal sealed record TimelineFork(int Timeline, Lsn? Lsn);

@@ -7,7 +7,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Restart;
 
 /// <summary>Decides whether nodes may be restarted, and in which order. Pure: everything it knows is in the view.</summary>
-public static class RestartChecks
+internal static class RestartChecks
 {
     public static (OperationPlan Plan, RestartSequence Sequence) Assess(ClusterView view, RestartRequest request, FailoverConfig options)
     {

@@ -10,7 +10,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Restart;
 
 /// <summary>Restarts servers one after the other, and goes no further than to the first that does not come back.</summary>
-public sealed class RestartOperation(ClusterScope cluster, RestartRequest request) : ClusterOperation(cluster, request.Why, request.Actor)
+internal sealed class RestartOperation(ClusterScope cluster, RestartRequest request) : ClusterOperation(cluster, request.Why, request.Actor)
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
 

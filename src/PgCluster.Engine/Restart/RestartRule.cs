@@ -8,14 +8,13 @@ namespace PgCluster.Engine.Restart;
 /// shown that it comes back. The other way round where a setting goes down that a standby must have at least as large as its primary (max_connections and the like): a standby
 /// that has less stops replaying.
 /// </summary>
-public static class RestartRule
+internal static class RestartRule
 {
     /// <summary>Orders the chosen nodes.</summary>
     /// <param name="nodes">Every node that answers: those that are not restarted have to cope too.</param>
     /// <param name="chosen">Those that are restarted.</param>
     public static RestartSequence Decide(IReadOnlyList<RestartNode> nodes, IReadOnlyCollection<string> chosen)
     {
-        ArgumentNullException.ThrowIfNull(nodes);
         RestartNode[] standbys =
         [
             .. nodes.Where(n => chosen.Contains(n.Name) && !n.IsPrimary).OrderBy(n => n.IsSynchronous).ThenBy(n => n.Name, StringComparer.Ordinal),
@@ -79,12 +78,11 @@ public static class RestartRule
 }
 
 /// <summary>A node, as far as the order of restarts depends on it.</summary>
-/// <param name="Name">The node.</param>
 /// <param name="IsPrimary">True for the primary.</param>
 /// <param name="IsSynchronous">True for a standby that commits wait for.</param>
 /// <param name="Limits">Its <see cref="PostgresStatus.HotStandbyLimits"/>.</param>
 /// <param name="Pending">Its settings that wait for a restart.</param>
-public sealed record RestartNode(
+internal sealed record RestartNode(
     string Name, bool IsPrimary, bool IsSynchronous, IReadOnlyDictionary<string, long> Limits, IReadOnlyList<PendingSetting> Pending)
 {
     /// <summary>Its limits as they are, or as they will be after a restart; without those whose value is not known.</summary>
@@ -97,4 +95,4 @@ public sealed record RestartNode(
 /// <summary>Which nodes are restarted, in order.</summary>
 /// <param name="Nodes">Each with why it comes at its place.</param>
 /// <param name="Obstacle">Why no order is sound, in words; null when this one is.</param>
-public sealed record RestartSequence(IReadOnlyList<(string Node, string Why)> Nodes, string? Obstacle);
+internal sealed record RestartSequence(IReadOnlyList<(string Node, string Why)> Nodes, string? Obstacle);

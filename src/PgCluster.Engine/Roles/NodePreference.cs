@@ -11,7 +11,7 @@ namespace PgCluster.Engine.Roles;
 /// another, another domain is a hint, and weight, which is the administrator's word on where the primary should be, goes before it: <see cref="InPlaceOf"/>. What is left to replay is less
 /// than either: within the limits that candidates have to keep it is the noise of the moment.
 /// </remarks>
-public sealed class NodePreference : IComparer<RankingKey>
+internal sealed class NodePreference : IComparer<RankingKey>
 {
     private readonly HashSet<string> _covered;
     private readonly bool _spreads;
@@ -33,7 +33,6 @@ public sealed class NodePreference : IComparer<RankingKey>
     /// <summary>True when a node of this domain does not share one that is covered. One without a domain shares none.</summary>
     public bool IsElsewhere(string domain) => !_covered.Contains(domain);
 
-    /// <inheritdoc/>
     public int Compare(RankingKey x, RankingKey y) => Compare(Stand(x), Stand(y));
 
     /// <summary>Merits with what the order would have to find out of them at each comparison.</summary>
@@ -141,10 +140,9 @@ public sealed class NodePreference : IComparer<RankingKey>
 }
 
 /// <summary>What the order of preference looks at. What is not at stake is left out, and is then equal for all.</summary>
-/// <param name="Name">The node's name.</param>
 /// <param name="FailureDomain">Rack, zone or site; a node without one is a domain of its own.</param>
 /// <param name="Weight">The administrator's preference; higher is taken first.</param>
-public readonly record struct RankingKey(string Name, string FailureDomain, int Weight)
+internal readonly record struct RankingKey(string Name, string FailureDomain, int Weight)
 {
     /// <summary>Timeline of its latest record, where WAL is at stake.</summary>
     public int Timeline { get; init; }

@@ -14,7 +14,6 @@ namespace PgCluster.Engine.Roles;
 /// voters, make before break. It works beside the agent's looks and reads the store only when a round is due, so that no look waits for it.
 /// </summary>
 /// <remarks>A node is online when the observers agree that it is healthy and it streams from this leader. A takeover changes nothing at once: who had a role is given <see cref="DownAfter"/> to find the new leader.</remarks>
-/// <param name="node">The node.</param>
 /// <param name="watch">The roles on record.</param>
 /// <param name="hook">What is run after every round; null for nothing.</param>
 internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleHook? hook) : IDisposable
@@ -99,7 +98,6 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         }
     }
 
-    /// <inheritdoc/>
     public void Dispose() => _one.Dispose();
 
     /// <summary>Takes in how the members are, and adjusts their roles when a round is due.</summary>
@@ -309,11 +307,10 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
 }
 
 /// <summary>What an operator has run after every round of the role loop, so that something else can follow the roles.</summary>
-public interface IRoleHook
+internal interface IRoleHook
 {
     /// <summary>Runs it to its end, or until its time is over.</summary>
     /// <param name="plan">The round: who has which role now, and what was changed.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     /// <exception cref="PgClusterException">It could not be run, failed, or took too long.</exception>
     Task RunAsync(RolePlan plan, CancellationToken cancellationToken);
 }
@@ -322,7 +319,7 @@ public interface IRoleHook
 /// <remarks>A round is bounded in steps, and what it leaves over is for the next interval: roles that do not come to rest cost one round in an interval and no more.</remarks>
 /// <param name="LastAt">When the last round was, by the caller's monotonic clock; null before the first.</param>
 /// <param name="Seen">The members it saw, whatever roles they had.</param>
-public sealed record RoleRounds(TimeSpan? LastAt, IReadOnlyList<RoleMember> Seen)
+internal sealed record RoleRounds(TimeSpan? LastAt, IReadOnlyList<RoleMember> Seen)
 {
     /// <summary>Most changes of one round.</summary>
     public const int MostSteps = 20;

@@ -7,14 +7,13 @@ namespace PgCluster.Engine.Roles;
 /// Members from what people have at hand: written down by them (name, role, failure domain, weight, …), or the nodes of a cluster as Get-PgClusterNode and pgcluster nodes --json give
 /// them. Upper and lower case, underscores and hyphens in names do not matter.
 /// </summary>
-public static class RoleMemberReader
+internal static class RoleMemberReader
 {
     private static readonly JsonDocumentOptions Lenient = new() { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip };
 
     private static readonly string[] Known = ["name", "role", "is_primary", "failure_domain", "weight", "is_online", "no_failover", "suspended"];
 
     /// <summary>Reads JSON: an array of members or nodes, or an object whose property members or nodes is one.</summary>
-    /// <param name="json">The text.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: it is no such JSON; the message says where.</exception>
     public static IReadOnlyList<RoleMember> Read(string json)
     {
@@ -100,10 +99,8 @@ public static class RoleMemberReader
     /// A node of a cluster as one look at it shows it: named in synchronous_standby_names is a voter, streaming a stand-by, anything else a spare; online is who accepts connections. One look knows no
     /// hysteresis.
     /// </summary>
-    /// <param name="node">The node.</param>
     public static RoleMember Of(ClusterNode node)
     {
-        ArgumentNullException.ThrowIfNull(node);
         return new RoleMember
         {
             Name = node.Name,

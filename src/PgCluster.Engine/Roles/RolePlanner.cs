@@ -4,14 +4,12 @@ using System.Text.Json;
 namespace PgCluster.Engine.Roles;
 
 /// <summary>Follows <see cref="RoleRule"/> on paper until nothing is left to do, and says of each member why it ends where it does.</summary>
-public static class RolePlanner
+internal static class RolePlanner
 {
     /// <summary>Who would do in a candidate's place: as many as are named.</summary>
     private const int Alternatives = 3;
 
     /// <summary>The changes to the roles asked for.</summary>
-    /// <param name="members">All members.</param>
-    /// <param name="request">What is asked for.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.InvalidArgument"/>: a number is out of range, or a name is missing or there twice. <see cref="Reason.NoPrimary"/>: no member is the primary, or it is offline.
     /// <see cref="Reason.SplitBrain"/>: more than one is.
@@ -24,7 +22,6 @@ public static class RolePlanner
     }
 
     /// <summary>The changes after which a member has no role and can be stopped.</summary>
-    /// <param name="members">All members.</param>
     /// <param name="request">What is asked for; its numbers do not matter here.</param>
     /// <param name="node">The member that hands over.</param>
     /// <exception cref="PgClusterException">As <see cref="Balance"/>, and <see cref="Reason.NodeNotFound"/>: there is no such member.</exception>
@@ -48,8 +45,6 @@ public static class RolePlanner
 
         public Draft(IReadOnlyList<RoleMember> members, RoleRequest request)
         {
-            ArgumentNullException.ThrowIfNull(members);
-            ArgumentNullException.ThrowIfNull(request);
             _request = request;
             Check(request.Voters >= 1, "at least one voter is needed, the primary");
             Check(request.StandBys >= 0, "there cannot be fewer than no stand-bys");
@@ -283,9 +278,8 @@ public static class RolePlanner
 }
 
 /// <summary>A plan on its way from the leader to whoever asked.</summary>
-public static class RolePlanJson
+internal static class RolePlanJson
 {
-    /// <summary>As JSON.</summary>
     public static string ToJson(RolePlan plan) => JsonSerializer.Serialize(plan, EngineJson.Default.RolePlan);
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>

@@ -17,7 +17,7 @@ namespace PgCluster.Engine.Roles;
 /// is no voter either, counts for nothing, and keeps whatever else it has: it is out of service for a while, and asked for nothing. One that hands over keeps nothing. Weight and name move nobody who has a role.
 /// </para>
 /// </remarks>
-public static class RoleRule
+internal static class RoleRule
 {
     /// <summary>Members a cluster needs before more than its primary votes, unless fewer voters are asked for.</summary>
     public const int UsefulSize = 3;
@@ -25,13 +25,9 @@ public static class RoleRule
     private static readonly NodePreference Unspread = NodePreference.Spreading();
 
     /// <summary>What a member that has just started takes for itself.</summary>
-    /// <param name="members">All members.</param>
-    /// <param name="request">What is asked for.</param>
     /// <param name="self">The member that starts.</param>
     public static RoleDecision Assume(IReadOnlyList<RoleMember> members, RoleRequest request, string self)
     {
-        ArgumentNullException.ThrowIfNull(members);
-        ArgumentNullException.ThrowIfNull(request);
         var own = members.FirstOrDefault(m => m.Name == self);
         if (own is not { Role: MemberRole.Spare, Suspended: null } || IsTooSmall(members, request))
         {
@@ -45,11 +41,9 @@ public static class RoleRule
     }
 
     /// <summary>Which role a member that leaves hands over, and to whom.</summary>
-    /// <param name="members">All members.</param>
     /// <param name="self">The member that leaves.</param>
     public static RoleDecision Handover(IReadOnlyList<RoleMember> members, string self)
     {
-        ArgumentNullException.ThrowIfNull(members);
         var own = members.FirstOrDefault(m => m.Name == self);
         if (own is null or { Role: MemberRole.Spare })
         {
@@ -65,14 +59,11 @@ public static class RoleRule
 
     /// <summary>The next change; none when the roles are as asked for, or as near to that as the members allow.</summary>
     /// <param name="members">All members, the primary among them.</param>
-    /// <param name="request">What is asked for.</param>
     public static RoleDecision Adjust(IReadOnlyList<RoleMember> members, RoleRequest request) => Adjust(members, request, int.MaxValue);
 
     /// <summary>The next change, with no more candidates than are of use.</summary>
     internal static RoleDecision Adjust(IReadOnlyList<RoleMember> members, RoleRequest request, int most)
     {
-        ArgumentNullException.ThrowIfNull(members);
-        ArgumentNullException.ThrowIfNull(request);
         if (IsTooSmall(members, request))
         {
             return Take(MemberRole.Spare, members.Where(m => m is { Role: MemberRole.Voter, IsPrimary: false }), _ => 0, most, _ => TooSmall(members.Count, request));
@@ -212,7 +203,7 @@ public static class RoleRule
 /// <param name="Candidates">Who may be given it, the best first; nobody when there is nothing to do.</param>
 /// <param name="Why">Why, said of the first of them.</param>
 /// <param name="Degrades">True when voters become fewer than there are to be.</param>
-public sealed record RoleDecision(MemberRole Role, IReadOnlyList<string> Candidates, string Why, bool Degrades = false)
+internal sealed record RoleDecision(MemberRole Role, IReadOnlyList<string> Candidates, string Why, bool Degrades = false)
 {
     /// <summary>Nothing is to be done.</summary>
     public static RoleDecision None { get; } = new(MemberRole.Spare, [], "nothing is to be done");

@@ -10,7 +10,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.State;
 
 /// <summary>The cluster's small keys, read in one request at one revision. A record is null when its key is absent or unreadable, and is parsed when it is first used.</summary>
-public sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
+internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
 {
     /// <summary>Who leads.</summary>
     public LeaderRecord? Leader => field ??= LeaderRecord.FromJson(this[StoreKeys.Leader]?.Value);

@@ -4,7 +4,7 @@ using System.Threading.Channels;
 namespace PgCluster.Engine.State;
 
 /// <summary>Several endless loops as one stream.</summary>
-public static class Loops
+internal static class Loops
 {
     /// <summary>What the loops write to <paramref name="channel"/>. Ends quietly with the token, or with the error of the first loop that fails; no loop outlives the enumeration.</summary>
     public static async IAsyncEnumerable<T> MergeAsync<T>(

@@ -9,7 +9,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.State;
 
 /// <summary>One key as its record; null when it is absent or unreadable. Keys that must fit together are read as a <see cref="ClusterState"/>.</summary>
-public static class StoreReads
+internal static class StoreReads
 {
     /// <summary>Who leads.</summary>
     public static async Task<LeaderRecord?> GetLeaderAsync(this IClusterStore store, CancellationToken cancellationToken) =>

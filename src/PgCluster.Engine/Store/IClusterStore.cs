@@ -5,7 +5,7 @@ namespace PgCluster.Engine.Store;
 /// cluster's namespace. Every method throws <see cref="PgClusterException"/> with <see cref="Reason.StoreUnavailable"/>,
 /// <see cref="Reason.NoQuorum"/> or <see cref="Reason.AccessDenied"/> when the store cannot answer within its timeout.
 /// </summary>
-public interface IClusterStore : IAsyncDisposable
+internal interface IClusterStore : IAsyncDisposable
 {
     /// <summary>Who writes here, for the history: the name in this process's certificate of the cluster; null without one.</summary>
     string? Author => null;
@@ -71,7 +71,7 @@ public interface IClusterStore : IAsyncDisposable
 }
 
 /// <summary>A lease that is kept alive; keys written under it vanish when it ends. Disposing revokes it.</summary>
-public interface IStoreLease : IAsyncDisposable
+internal interface IStoreLease : IAsyncDisposable
 {
     /// <summary>The lease's id in the store.</summary>
     long Id { get; }
@@ -96,7 +96,7 @@ public interface IStoreLease : IAsyncDisposable
 }
 
 /// <summary>A held lock. Disposing gives it back.</summary>
-public interface IStoreLock : IAsyncDisposable
+internal interface IStoreLock : IAsyncDisposable
 {
     /// <summary>The key that holds it.</summary>
     string Key { get; }
@@ -111,7 +111,7 @@ public interface IStoreLock : IAsyncDisposable
 /// <summary>
 /// A watch that survives restarts of the store and the loss of an endpoint by resuming after the last revision it delivered. Disposing ends it.
 /// </summary>
-public interface IStoreWatch : IAsyncDisposable
+internal interface IStoreWatch : IAsyncDisposable
 {
     /// <summary>Events in order of revision, each once, until the watch is disposed or the token cancelled. Read it once.</summary>
     IAsyncEnumerable<StoreEvent> ReadAllAsync(CancellationToken cancellationToken);

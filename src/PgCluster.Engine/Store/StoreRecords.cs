@@ -6,28 +6,28 @@ namespace PgCluster.Engine.Store;
 /// <param name="CreateRevision">Revision of its creation.</param>
 /// <param name="ModRevision">Revision of its last write.</param>
 /// <param name="Version">Writes since its creation, from 1.</param>
-public sealed record StoreEntry(string Key, string Value, long CreateRevision, long ModRevision, long Version);
+internal sealed record StoreEntry(string Key, string Value, long CreateRevision, long ModRevision, long Version);
 
 /// <summary>Keys read at one revision.</summary>
 /// <param name="Entries">Ordered by key.</param>
 /// <param name="Revision">The store's revision at the reading: a watch from the next one misses nothing.</param>
-public sealed record StoreRange(IReadOnlyList<StoreEntry> Entries, long Revision);
+internal sealed record StoreRange(IReadOnlyList<StoreEntry> Entries, long Revision);
 
 /// <summary>Those of the keys asked for that exist, and the holder of a lock, all at one revision.</summary>
-public sealed record StoreSnapshot(IReadOnlyList<StoreEntry> Entries, StoreLockState? Lock);
+internal sealed record StoreSnapshot(IReadOnlyList<StoreEntry> Entries, StoreLockState? Lock);
 
 /// <summary>What a compare-and-update did.</summary>
 /// <param name="Changed">False when the value was the same already.</param>
 /// <param name="Entry">The record as it stands now.</param>
-public sealed record StoreUpdate(bool Changed, StoreEntry Entry);
+internal sealed record StoreUpdate(bool Changed, StoreEntry Entry);
 
 /// <summary>What a transaction did.</summary>
 /// <param name="Succeeded">True when every condition held and the operations were done.</param>
 /// <param name="Revision">The store's revision after it.</param>
-public sealed record StoreCommit(bool Succeeded, long Revision);
+internal sealed record StoreCommit(bool Succeeded, long Revision);
 
 /// <summary>A condition of a transaction.</summary>
-public abstract record StoreCondition(string Key)
+internal abstract record StoreCondition(string Key)
 {
     /// <summary>The key is as it was read; <paramref name="read"/> is null when it was absent.</summary>
     public static StoreCondition Unchanged(string key, StoreEntry? read) => read is null ? new Absent(key) : new ModRevisionIs(key, read.ModRevision);
@@ -46,7 +46,7 @@ public abstract record StoreCondition(string Key)
 }
 
 /// <summary>A write of a transaction.</summary>
-public abstract record StoreOperation(string Key)
+internal abstract record StoreOperation(string Key)
 {
     /// <summary>Writes the key.</summary>
     public sealed record Put(string Key, string Value, IStoreLease? Lease = null) : StoreOperation(Key);
@@ -56,7 +56,7 @@ public abstract record StoreOperation(string Key)
 }
 
 /// <summary>What a watch delivers.</summary>
-public abstract record StoreEvent(long Revision)
+internal abstract record StoreEvent(long Revision)
 {
     /// <summary>Where one key is tracked: that key after this event; null when it is absent.</summary>
     public StoreEntry? After => this is Current { Range.Entries: [var entry] } ? entry : (this as Put)?.Entry;
@@ -79,19 +79,19 @@ public abstract record StoreEvent(long Revision)
 /// <summary>Who takes a lock and why.</summary>
 /// <param name="Name">user@host, or the node's name.</param>
 /// <param name="Purpose">What for, for example failover to pg02.</param>
-public sealed record LockHolder(string Name, string Purpose);
+internal sealed record LockHolder(string Name, string Purpose);
 
 /// <summary>A held lock as others see it.</summary>
 /// <param name="Key">The owner's key.</param>
 /// <param name="CreateRevision">Create-revision of that key: what proves ownership.</param>
 /// <param name="Holder">Who and why; the name is empty when another tool took it.</param>
-public sealed record StoreLockState(string Key, long CreateRevision, LockHolder Holder);
+internal sealed record StoreLockState(string Key, long CreateRevision, LockHolder Holder);
 
 /// <summary>The store's health as seen from here.</summary>
 /// <param name="HasQuorum">True when a linearizable read is answered.</param>
 /// <param name="Revision">The store's revision; 0 without a quorum.</param>
 /// <param name="Endpoints">Each endpoint.</param>
-public sealed record StoreHealth(bool HasQuorum, long Revision, IReadOnlyList<StoreEndpointHealth> Endpoints);
+internal sealed record StoreHealth(bool HasQuorum, long Revision, IReadOnlyList<StoreEndpointHealth> Endpoints);
 
 /// <summary>One endpoint of the store.</summary>
 /// <param name="Endpoint">Its URL.</param>
@@ -99,7 +99,7 @@ public sealed record StoreHealth(bool HasQuorum, long Revision, IReadOnlyList<St
 /// <param name="IsLeader">True when it leads.</param>
 /// <param name="Version">Its version; empty when it does not answer.</param>
 /// <param name="Detail">The error when it does not answer.</param>
-public sealed record StoreEndpointHealth(string Endpoint, bool Healthy, bool IsLeader, string Version, string Detail)
+internal sealed record StoreEndpointHealth(string Endpoint, bool Healthy, bool IsLeader, string Version, string Detail)
 {
     /// <summary>True when it takes no more writes until somebody makes room.</summary>
     public bool IsFull { get; init; }

@@ -12,7 +12,7 @@ namespace PgCluster.Engine.Switchover;
 /// at a time. Disposing resumes the poolers and gives the lock back; what was announced and not switched it leaves to the primary's agent, which
 /// looks whether the pointer was flipped: a caller that goes down may not know.
 /// </summary>
-public sealed class PoolerRoute : IClientRoute
+internal sealed class PoolerRoute : IClientRoute
 {
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(50);
 
@@ -39,7 +39,6 @@ public sealed class PoolerRoute : IClientRoute
     /// <param name="store">The cluster's store.</param>
     /// <param name="peers">The way to its keepers.</param>
     /// <param name="config">The cluster; its failover budgets bound the stop.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="redirect">Where to; on the way back, where clients are led now. Its state does not count.</param>
     /// <param name="holder">user@host of who asks.</param>
     /// <param name="back">True for the way back to the cluster's primary.</param>
@@ -64,7 +63,6 @@ public sealed class PoolerRoute : IClientRoute
         _stopLost = new CancellationTokenSource(Timeout.InfiniteTimeSpan, time);
     }
 
-    /// <inheritdoc/>
     public CancellationToken StopLost => _stopLost.Token;
 
     /// <summary>The server that clients leave; null when it is not known. Clients that were led away from the cluster are led on only from there.</summary>
@@ -79,7 +77,6 @@ public sealed class PoolerRoute : IClientRoute
     /// Takes the cluster's lock, so that no failover happens meanwhile, looks at every pooler, announces the redirect, and waits until every proxy has
     /// tried it on paper.
     /// </summary>
-    /// <inheritdoc/>
     public async Task<string> PrepareAsync(CancellationToken cancellationToken)
     {
         _lock ??= await _store.AcquireLockAsync(
@@ -158,7 +155,6 @@ public sealed class PoolerRoute : IClientRoute
     /// <summary>
     /// Pauses every pooler at once under leases. From here <c>failover.pause_timeout + failover.migrate_timeout</c> bounds everything up to the flip.
     /// </summary>
-    /// <inheritdoc/>
     public async Task<string> StopAsync(CancellationToken cancellationToken)
     {
         var held = _lock ?? throw new InvalidOperationException("prepare comes first");
@@ -189,7 +185,6 @@ public sealed class PoolerRoute : IClientRoute
     }
 
     /// <summary>Puts the redirect into force, or takes it away on the way back, and returns when every pooler itself says that it leads there.</summary>
-    /// <inheritdoc/>
     public async Task<string> SwitchAsync(CancellationToken cancellationToken)
     {
         // Before anything can fail: the pointer is flipped, so from here on the announcement must not be taken back.
@@ -210,7 +205,6 @@ public sealed class PoolerRoute : IClientRoute
     }
 
     /// <summary>Takes back what was announced and not switched, resumes every pooler and gives the lock back; tries all of it whatever fails.</summary>
-    /// <inheritdoc/>
     public async Task<string> ReleaseAsync(CancellationToken cancellationToken)
     {
         var done = new List<string>();
@@ -238,7 +232,6 @@ public sealed class PoolerRoute : IClientRoute
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         using var budget = new CancellationTokenSource(_config.Failover.UndoTimeout, _time);

@@ -16,7 +16,7 @@ namespace PgCluster.Engine.Switchover;
 /// <param name="Port">Its TCP port.</param>
 /// <param name="Database">The other database's name.</param>
 /// <param name="SourceDatabase">The database of this cluster that its clients leave.</param>
-public sealed record Redirect(Guid RunId, RedirectState State, string Host, int Port, string Database, string SourceDatabase)
+internal sealed record Redirect(Guid RunId, RedirectState State, string Host, int Port, string Database, string SourceDatabase)
 {
     /// <summary>True when the other database is on this cluster: poolers lead to whoever is the primary, not to the host and port.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
@@ -53,7 +53,7 @@ public sealed record Redirect(Guid RunId, RedirectState State, string Host, int 
 }
 
 /// <summary>How far the clients' way to another database has come.</summary>
-public enum RedirectState
+internal enum RedirectState
 {
     /// <summary>Announced: poolers rehearse it and go on following the primary.</summary>
     Pending = 0,

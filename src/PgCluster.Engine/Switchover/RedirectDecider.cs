@@ -4,7 +4,7 @@ namespace PgCluster.Engine.Switchover;
 /// The rule for a redirect that its client left behind. The pointer in the source database decides, because it flips in the same transaction as the last
 /// change that was brought over.
 /// </summary>
-public static class RedirectDecider
+internal static class RedirectDecider
 {
     /// <summary>What to do about <paramref name="redirect"/>.</summary>
     /// <param name="redirect">The redirect as it stands.</param>
@@ -32,7 +32,7 @@ public static class RedirectDecider
 }
 
 /// <summary>What the primary's agent does about a redirect that is pending.</summary>
-public enum RedirectAction
+internal enum RedirectAction
 {
     /// <summary>Nothing: its client goes on with it, or a person has to.</summary>
     None = 0,
@@ -47,7 +47,7 @@ public enum RedirectAction
 /// <summary>The pointer in a source database that says whether it is still the one in charge.</summary>
 /// <param name="State">current_state as it is written there.</param>
 /// <param name="RunId">The switchover that wrote it; null when none did.</param>
-public sealed record SourcePointer(string State, Guid? RunId)
+internal sealed record SourcePointer(string State, Guid? RunId)
 {
     /// <summary>A switchover copies and follows.</summary>
     public const string InProgress = "in_progress";

@@ -18,7 +18,6 @@ internal sealed partial class RedirectSettler(
 
     /// <summary>One look at the redirect and what follows from it.</summary>
     /// <param name="locked">True while somebody holds the cluster's lock.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     public async Task ReconcileAsync(bool locked, CancellationToken cancellationToken)
     {
         try

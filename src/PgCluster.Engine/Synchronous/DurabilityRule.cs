@@ -12,7 +12,7 @@ namespace PgCluster.Engine.Synchronous;
 /// Would every acknowledged commit outlive a loss? For each way a last commit can lie on the synchronous standbys, an election is held among those that are left, by
 /// <see cref="ElectionRule"/> itself: it has to find a winner, and the winner has to have that commit.
 /// </summary>
-public static class DurabilityRule
+internal static class DurabilityRule
 {
     private static readonly Lsn Without = new(1);
     private static readonly Lsn With = new(2);
@@ -24,8 +24,6 @@ public static class DurabilityRule
     /// <exception cref="PgClusterException"><see cref="Reason.NoPrimary"/>: there is none that could be lost.</exception>
     public static IReadOnlyList<DurabilityVerdict> Judge(ClusterView view, ClusterConfig config, DurabilityScope scope)
     {
-        ArgumentNullException.ThrowIfNull(view);
-        ArgumentNullException.ThrowIfNull(config);
         var primary = view.Primary
             ?? throw new PgClusterException(Reason.NoPrimary, "no node runs as the only primary, so nothing can be said about the loss of one");
         return [.. view.Nodes

@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Synchronous;
 /// <param name="Method">ANY or FIRST.</param>
 /// <param name="Count">How many a commit waits for; 0 for none.</param>
 /// <param name="Standbys">The standbys named.</param>
-public sealed record SynchronousList(SynchronousMethod Method, int Count, IReadOnlyList<string> Standbys)
+internal sealed record SynchronousList(SynchronousMethod Method, int Count, IReadOnlyList<string> Standbys)
 {
     /// <summary>Commits wait for nobody.</summary>
     public static SynchronousList None { get; } = new(SynchronousMethod.Any, 0, []);
@@ -29,18 +29,14 @@ public sealed record SynchronousList(SynchronousMethod Method, int Count, IReadO
     /// <summary>Reads synchronous_standby_names.</summary>
     public static SynchronousList Parse(string text)
     {
-        ArgumentNullException.ThrowIfNull(text);
         var policy = SynchronousPolicyRecord.Parse("", 0, text);
         var method = text.TrimStart().StartsWith("ANY", StringComparison.OrdinalIgnoreCase) ? SynchronousMethod.Any : SynchronousMethod.First;
         return policy.Count == 0 ? None : new SynchronousList(method, policy.Count, policy.Standbys);
     }
 
     /// <summary>True when commits wait for the same under both.</summary>
-    public bool IsSameAs(SynchronousList other)
-    {
-        ArgumentNullException.ThrowIfNull(other);
-        return Count == other.Count && Method == other.Method && Standbys.SequenceEqual(other.Standbys, StringComparer.Ordinal);
-    }
+    public bool IsSameAs(SynchronousList other) =>
+        Count == other.Count && Method == other.Method && Standbys.SequenceEqual(other.Standbys, StringComparer.Ordinal);
 
     /// <summary>True when this node is named.</summary>
     public bool Names(string node) => Standbys.Contains(node, StringComparer.OrdinalIgnoreCase);

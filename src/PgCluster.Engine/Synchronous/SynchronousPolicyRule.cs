@@ -28,7 +28,7 @@ namespace PgCluster.Engine.Synchronous;
 /// for weight or name.
 /// </para>
 /// </remarks>
-public static class SynchronousPolicyRule
+internal static class SynchronousPolicyRule
 {
     /// <summary>How long a standby has to be well before commits wait for it.</summary>
     public static readonly TimeSpan Settled = TimeSpan.FromSeconds(5);
@@ -42,8 +42,6 @@ public static class SynchronousPolicyRule
     public static SynchronousList Choose(
         SynchronousConfig config, string primaryDomain, IReadOnlyList<SynchronousStandby> others, SynchronousList present, int places = int.MaxValue)
     {
-        ArgumentNullException.ThrowIfNull(config);
-        ArgumentNullException.ThrowIfNull(present);
         if (config.Mode is SynchronousMode.Manual or SynchronousMode.Performance)
         {
             return config.Mode == SynchronousMode.Manual ? present : SynchronousList.None;
@@ -79,7 +77,6 @@ public static class SynchronousPolicyRule
     /// <summary>The next step.</summary>
     public static SynchronousStep Next(SynchronousSituation situation)
     {
-        ArgumentNullException.ThrowIfNull(situation);
         var (recorded, primary, timeline) = (situation.Recorded, situation.Primary, situation.Server.Timeline);
         var present = SynchronousList.Parse(situation.Server.SynchronousStandbyNames);
         var enforced = present.Of(primary, timeline);
@@ -116,8 +113,6 @@ public static class SynchronousPolicyRule
     /// <summary>The list to go to next on the way from one to another: the other, or one that is wider than both.</summary>
     public static SynchronousList Towards(SynchronousList present, SynchronousList wanted, IReadOnlyList<SynchronousStandby> others)
     {
-        ArgumentNullException.ThrowIfNull(present);
-        ArgumentNullException.ThrowIfNull(wanted);
         if (present.Count == 0 || wanted.Count == 0 || present.Names("*"))
         {
             return wanted;
@@ -184,7 +179,7 @@ public static class SynchronousPolicyRule
 /// </param>
 /// <param name="IsWritten">True when this agent has written the list in force itself, so that nothing half done of an agent before it can come into force later.</param>
 /// <param name="Others">The other nodes.</param>
-public sealed record SynchronousSituation(
+internal sealed record SynchronousSituation(
     SynchronousConfig Config, string Primary, string PrimaryDomain, PostgresStatus Server, SynchronousPolicyRecord? Recorded, Lsn? AloneSince,
     bool IsWritten, IReadOnlyList<SynchronousStandby> Others)
 {
@@ -200,7 +195,7 @@ public sealed record SynchronousSituation(
 /// <param name="WellFor">How long it has streamed, within the lag limit and healthy, without a break; null when it does not.</param>
 /// <param name="GoneFor">How long it has not streamed, not moved although there was WAL to flush, or been unhealthy; null when it is there.</param>
 /// <param name="Absence">How long it may be gone before commits do not wait for it any more.</param>
-public sealed record SynchronousStandby(
+internal sealed record SynchronousStandby(
     string Name, string FailureDomain, int Weight, bool MayLead, TimeSpan? WellFor, TimeSpan? GoneFor, TimeSpan Absence)
 {
     /// <summary>True when it is out of service: no commit waits for it, and it may lead later.</summary>
@@ -220,7 +215,7 @@ public sealed record SynchronousStandby(
 /// <param name="Record">What goes on record; null when the record stays.</param>
 /// <param name="Enforce">What PostgreSQL is told to enforce; null when it goes on as it does. It is on record already.</param>
 /// <param name="Why">In words.</param>
-public sealed record SynchronousStep(SynchronousPolicyRecord? Record, SynchronousList? Enforce, string Why)
+internal sealed record SynchronousStep(SynchronousPolicyRecord? Record, SynchronousList? Enforce, string Why)
 {
     /// <summary>True when nothing is to be done.</summary>
     public bool IsNothing => Record is null && Enforce is null;

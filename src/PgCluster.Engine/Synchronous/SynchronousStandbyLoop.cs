@@ -9,15 +9,12 @@ using PgCluster.Engine.Store;
 namespace PgCluster.Engine.Synchronous;
 
 /// <summary>Carries out <see cref="SynchronousPolicyRule"/> for a leader, one step a look, and gives a new leader the list it begins with.</summary>
-/// <param name="self">The node.</param>
 /// <param name="config">Its cluster.</param>
 /// <param name="server">Its PostgreSQL.</param>
 /// <param name="store">Where changes go to the history.</param>
 /// <param name="isHealthy">The observers' verdict on a node; null when there is none.</param>
 /// <param name="isSuspended">Whether a node is out of service.</param>
 /// <param name="isVoter">Whether a node is one of those that commits are to wait for.</param>
-/// <param name="time">The clock.</param>
-/// <param name="logger">The log.</param>
 internal sealed partial class SynchronousStandbyLoop(
     NodeConfig self, ClusterConfig config, IPostgresServer server, IClusterStore store, Func<string, bool?> isHealthy, Func<string, bool> isSuspended,
     Func<string, bool> isVoter, TimeProvider time, ILogger logger)

@@ -15,7 +15,7 @@ namespace PgCluster.Engine.Topology;
 /// Looks at a whole cluster: store, agents and keepers all at once, each within the health check's timeout, so that a dead host
 /// delays nobody. What does not answer is a row with a state, never an error.
 /// </summary>
-public sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
+internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
     /// <summary>Every node of the configuration.</summary>
     public async Task<IReadOnlyList<NodeObservation>> ObserveNodesAsync(CancellationToken cancellationToken)
@@ -214,11 +214,10 @@ public sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, Cl
 
     private async Task<T> WithinAsync<T>(Func<CancellationToken, Task<T>> ask, CancellationToken cancellationToken)
     {
-        using var budget = new CancellationTokenSource(config.Failover.HealthCheckTimeout, time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
+        using var budget = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
         try
         {
-            return await ask(linked.Token).ConfigureAwait(false);
+            return await ask(budget.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

@@ -9,9 +9,8 @@ using PgCluster.Engine.Switchover;
 namespace PgCluster.Engine.Topology;
 
 /// <summary>A whole cluster as one observer sees it: what every decision is made from.</summary>
-public sealed record ClusterView
+internal sealed record ClusterView
 {
-    /// <summary>The cluster's name.</summary>
     public required string Cluster { get; init; }
 
     /// <summary>What holds the cluster together.</summary>
@@ -79,9 +78,8 @@ public sealed record ClusterView
 /// <summary>One node at the moment of a view.</summary>
 /// <param name="Node">As people see it.</param>
 /// <param name="Postgres">As its agent sees its server; null when the agent does not answer, or is pgsql-cluster-manager's.</param>
-public sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgres)
+internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgres)
 {
-    /// <summary>The node's name.</summary>
     public string Name => Node.Name;
 
     /// <summary>Host and port of its server as its agent's configuration has them; null when that did not say.</summary>
@@ -107,9 +105,8 @@ public sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgres)
 /// <param name="Pooler">As its keeper sees it.</param>
 /// <param name="Proxy">What its proxy last published; null when no proxy is alive.</param>
 /// <param name="Configured">True when the configuration names it, false when it only registered itself.</param>
-public sealed record PoolerObservation(PoolerInfo Pooler, ProxyReport? Proxy, bool Configured)
+internal sealed record PoolerObservation(PoolerInfo Pooler, ProxyReport? Proxy, bool Configured)
 {
-    /// <summary>The pooler's name.</summary>
     public string Name => Pooler.Name;
 
     /// <summary>True when an operation that its clients are not to notice pauses it.</summary>

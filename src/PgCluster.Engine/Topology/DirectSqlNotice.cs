@@ -2,7 +2,7 @@ namespace PgCluster.Engine.Topology;
 
 /// <summary>Says, once for each cause, that servers cannot be asked from here: then a split brain would go unseen.</summary>
 /// <param name="nodes">How many servers there are.</param>
-public sealed class DirectSqlNotice(int nodes)
+internal sealed class DirectSqlNotice(int nodes)
 {
     /// <summary>Looks in a row at a server before it counts that it refuses, or does not answer.</summary>
     public const int Patience = 3;
@@ -15,7 +15,6 @@ public sealed class DirectSqlNotice(int nodes)
     /// <summary>Takes in a look; what to tell people, null when nothing.</summary>
     public string? Take(ServerLook look)
     {
-        ArgumentNullException.ThrowIfNull(look);
         if (look.Answer is ServerAnswer.Standby or ServerAnswer.Writes)
         {
             _answered.Add(look.Node);

@@ -6,7 +6,7 @@ using PgCluster.Engine.Pooling;
 namespace PgCluster.Engine.Topology;
 
 /// <summary>Reaches the agents and keepers of a cluster.</summary>
-public interface IClusterPeers
+internal interface IClusterPeers
 {
     /// <summary>The agent of a node of the configuration.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>
@@ -17,7 +17,6 @@ public interface IClusterPeers
     IPacemakerAgent Pacemaker(string name);
 
     /// <summary>The keeper of a pooler.</summary>
-    /// <param name="name">The pooler's name.</param>
     /// <param name="keeper">host:port of the process that keeps it.</param>
     IPoolerAgent Pooler(string name, string keeper);
 

@@ -3,7 +3,7 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Engine.Topology;
 
 /// <summary>Asks servers themselves, by SQL and not through their agents.</summary>
-public interface IServerProbe : IAsyncDisposable
+internal interface IServerProbe : IAsyncDisposable
 {
     /// <summary>Whether a server accepts writes. Its times are zero; what goes wrong is in the look, never thrown.</summary>
     /// <exception cref="OperationCanceledException">The token ended it.</exception>
@@ -18,7 +18,7 @@ public interface IServerProbe : IAsyncDisposable
 /// <param name="WalLogHints">wal_log_hints.</param>
 /// <param name="DataChecksums">data_checksums.</param>
 /// <param name="RetrieveRetry">wal_retrieve_retry_interval: how long a standby waits before it tries its upstream again.</param>
-public sealed record ServerSettings(bool WalLogHints, bool DataChecksums, TimeSpan RetrieveRetry)
+internal sealed record ServerSettings(bool WalLogHints, bool DataChecksums, TimeSpan RetrieveRetry)
 {
     /// <summary>max_standby_streaming_delay: how long replay waits for a query that it conflicts with; null for ever.</summary>
     public TimeSpan? StandbyDelay { get; init; } = TimeSpan.Zero;

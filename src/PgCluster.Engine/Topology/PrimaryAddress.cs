@@ -9,7 +9,7 @@ namespace PgCluster.Engine.Topology;
 /// </summary>
 /// <param name="Host">Host name or address, without brackets.</param>
 /// <param name="Port">TCP port.</param>
-public sealed record PrimaryAddress(string Host, int Port)
+internal sealed record PrimaryAddress(string Host, int Port)
 {
     /// <summary>The port that is not written.</summary>
     public const int DefaultPort = 5432;

@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Topology;
 /// between two looks in a row that find a server accepting writes on the same timeline, it accepted them all along. Two servers for which these spans have a moment
 /// in common are a split brain. A server leaves it with an answer that it is a standby, or with two looks in a row without an answer.
 /// </summary>
-public sealed class SplitBrainDetector
+internal sealed class SplitBrainDetector
 {
     private readonly Dictionary<string, Span> _spans = new(StringComparer.Ordinal);
     private readonly SortedDictionary<string, ServerLook> _writers = new(StringComparer.Ordinal);
@@ -15,7 +15,6 @@ public sealed class SplitBrainDetector
     /// <summary>Takes in a look, each node's in order; what changed by it, null when nothing did.</summary>
     public SplitBrainChange? Take(ServerLook look)
     {
-        ArgumentNullException.ThrowIfNull(look);
         var span = _spans[look.Node] = Next(_spans.GetValueOrDefault(look.Node), look);
         if (look.Answer == ServerAnswer.Writes)
         {
@@ -89,7 +88,7 @@ public sealed class SplitBrainDetector
 }
 
 /// <summary>What a server answered when it was asked itself, by SQL.</summary>
-public enum ServerAnswer
+internal enum ServerAnswer
 {
     /// <summary>Nothing, in time: down, starting, stopping, frozen or cut off.</summary>
     Silent = 0,
@@ -105,18 +104,17 @@ public enum ServerAnswer
 }
 
 /// <summary>One look at one server.</summary>
-/// <param name="Node">The node's name.</param>
 /// <param name="Answer">What it answered.</param>
 /// <param name="StartedAt">When it was asked, by the looker's monotonic clock.</param>
 /// <param name="EndedAt">When the answer was there, or given up.</param>
 /// <param name="Timeline">Timeline it writes; 0 unless it accepts writes.</param>
 /// <param name="Lsn">How far it had written; null unless it accepts writes.</param>
 /// <param name="Detail">Why there is no answer; empty when there is one.</param>
-public sealed record ServerLook(
+internal sealed record ServerLook(
     string Node, ServerAnswer Answer, TimeSpan StartedAt, TimeSpan EndedAt, int Timeline = 0, Lsn? Lsn = null, string Detail = "");
 
 /// <summary>A change of what <see cref="SplitBrainDetector"/> knows.</summary>
 /// <param name="Writers">The nodes that accept writes at the same time, as each was last seen; at the end, those that did.</param>
 /// <param name="Over">True when at most one of them accepts writes any more.</param>
 /// <param name="Evidence">In words.</param>
-public sealed record SplitBrainChange(IReadOnlyList<ServerLook> Writers, bool Over, string Evidence);
+internal sealed record SplitBrainChange(IReadOnlyList<ServerLook> Writers, bool Over, string Evidence);

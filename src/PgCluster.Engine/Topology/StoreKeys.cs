@@ -2,7 +2,7 @@ namespace PgCluster.Engine.Topology;
 
 /// <summary>Where things stand in the store, below the cluster's namespace.</summary>
 /// <param name="Primary">Key of the primary's address (etcd.primary_key).</param>
-public sealed record StoreKeys(string Primary)
+internal sealed record StoreKeys(string Primary)
 {
     /// <summary>Prefix of the cluster's lock: the same that pgsql-cluster-manager locks, so that both keep each other out.</summary>
     public string Lock => Primary + "/";

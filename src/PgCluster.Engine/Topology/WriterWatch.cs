@@ -7,8 +7,7 @@ namespace PgCluster.Engine.Topology;
 /// waiting. What it has seen stays known from one run to the next, so that it can go on with other nodes.
 /// </summary>
 /// <param name="probe">The way to the servers.</param>
-/// <param name="time">The clock.</param>
-public sealed class WriterWatch(IServerProbe probe, TimeProvider time)
+internal sealed class WriterWatch(IServerProbe probe, TimeProvider time)
 {
     /// <summary>Time between the end of one look at a server and the next.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
@@ -22,12 +21,8 @@ public sealed class WriterWatch(IServerProbe probe, TimeProvider time)
     /// <param name="config">The cluster as it is now.</param>
     /// <param name="changed">Told about a split brain and its end; one at a time, in order.</param>
     /// <param name="warn">Told, once, that servers cannot be asked from here.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     public async Task RunAsync(ClusterConfig config, Func<SplitBrainChange, Task> changed, Action<string> warn, CancellationToken cancellationToken)
     {
-        ArgumentNullException.ThrowIfNull(config);
-        ArgumentNullException.ThrowIfNull(changed);
-        ArgumentNullException.ThrowIfNull(warn);
         _notice ??= new DirectSqlNotice(config.Nodes.Count);
         using var gate = new SemaphoreSlim(1, 1);
         foreach (var gone in _nodes.Except(config.Nodes.Select(n => n.Name), StringComparer.Ordinal))

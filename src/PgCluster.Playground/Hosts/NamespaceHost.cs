@@ -50,14 +50,12 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
     /// <param name="content">Its whole content.</param>
     /// <param name="owner">Who owns it; null for root.</param>
     /// <param name="mode">Its permissions, in octal.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     internal Task WriteAsync(string path, string content, OsAccount? owner, string mode, CancellationToken cancellationToken) => RunAsync(
         new ProgramCommand("/bin/sh", ["-ec", HostScripts.Write, "write", path, mode]) { Account = owner, Input = content }, cancellationToken);
 
     /// <summary>Starts a program in it, in a session of its own, and returns when it runs.</summary>
     /// <param name="command">What to start, as root or as its account.</param>
     /// <param name="logFile">Where its output is appended to.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/> with the end of its log when it ends at once.</exception>
     internal async Task<ProcessIdentity> StartAsync(ProgramCommand command, string logFile, CancellationToken cancellationToken)
     {

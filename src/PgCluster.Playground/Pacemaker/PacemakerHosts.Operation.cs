@@ -98,7 +98,6 @@ internal sealed partial class PacemakerHosts
     /// </summary>
     /// <param name="host">Where it is asked.</param>
     /// <param name="node">The node whose failures are forgotten; null for all.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     internal static async Task CleanUpAsync(NamespaceHost host, string? node, CancellationToken cancellationToken)
     {
         await host.RunAsync(new ProgramCommand(PacemakerPrograms.CrmResource, ["--wait"]) { WorkingDirectory = "/" }, ToSettle, cancellationToken).ConfigureAwait(false);

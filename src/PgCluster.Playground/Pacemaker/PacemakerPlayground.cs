@@ -15,8 +15,6 @@ internal static class PacemakerPlayground
 
     /// <summary>Says no before anything is made.</summary>
     /// <param name="others">The playgrounds there are.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>, <see cref="Reason.AccessDenied"/>, <see cref="Reason.MissingProgram"/>;
     /// <see cref="Reason.InvalidArgument"/> when there is one already, or the network of its hosts is taken.</exception>
     internal static async Task ValidateAsync(IEnumerable<PlaygroundState> others, TimeProvider time, CancellationToken cancellationToken)

@@ -50,14 +50,13 @@ internal sealed class ApplicationHold(IPausable application, SwitchoverLimits li
     private async Task PauseAsync(Task before, Action paused, Action<string> failed, CancellationToken ended)
     {
         await before.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
-        using var budget = new CancellationTokenSource(limits.PauseTimeout, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(ended, budget.Token);
+        using var budget = new TimeLimit(limits.PauseTimeout, time, ended);
         try
         {
-            either.Token.ThrowIfCancellationRequested();
+            budget.Token.ThrowIfCancellationRequested();
 
             // An application that ignores its token must not hold up its own resume.
-            await application.PauseAsync(either.Token).WaitAsync(either.Token).ConfigureAwait(false);
+            await application.PauseAsync(budget.Token).WaitAsync(budget.Token).ConfigureAwait(false);
             if (!ended.IsCancellationRequested)
             {
                 SwitchoverNodeLog.Paused(logger, node);
@@ -68,7 +67,7 @@ internal sealed class ApplicationHold(IPausable application, SwitchoverLimits li
         {
             if (!ended.IsCancellationRequested)
             {
-                var error = budget.IsCancellationRequested ? $"not paused within {limits.PauseTimeout}" : exception.Message;
+                var error = budget.IsOver ? $"not paused within {limits.PauseTimeout}" : exception.Message;
                 SwitchoverNodeLog.WorkFailed(logger, node, "pausing the application", error);
                 failed(error);
             }

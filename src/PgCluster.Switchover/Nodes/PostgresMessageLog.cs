@@ -19,15 +19,12 @@ internal sealed class PostgresMessageLog(NpgsqlDataSource source, SwitchoverLimi
     private readonly SemaphoreSlim _reading = new(1, 1);
     private NpgsqlConnection? _listener;
 
-    /// <inheritdoc />
     public Task<long> GetLastPositionAsync(CancellationToken cancellationToken) =>
         NumberAsync("select coalesce(max(id), 0) from pgcluster_switchover.log", cancellationToken);
 
-    /// <inheritdoc />
     public Task<long> GetLastResetAsync(CancellationToken cancellationToken) =>
         NumberAsync("select coalesce(max(id), 0) from pgcluster_switchover.log where data->>'type' = 'reset'", cancellationToken);
 
-    /// <inheritdoc />
     public async Task AppendAsync(SwitchoverMessage message, CancellationToken cancellationToken)
     {
         var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
@@ -62,7 +59,6 @@ internal sealed class PostgresMessageLog(NpgsqlDataSource source, SwitchoverLimi
         await transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc />
     public Task<IReadOnlyList<SwitchoverMessage>> ReadAsync(long after, CancellationToken cancellationToken) => OnListenerAsync(
         async (listener, token) =>
         {
@@ -81,7 +77,6 @@ internal sealed class PostgresMessageLog(NpgsqlDataSource source, SwitchoverLimi
         },
         cancellationToken);
 
-    /// <inheritdoc />
     public Task WaitAsync(CancellationToken cancellationToken) =>
         OnListenerAsync((listener, token) => listener.WaitAsync(limits.PollInterval, token), cancellationToken);
 

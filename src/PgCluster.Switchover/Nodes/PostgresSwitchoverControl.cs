@@ -9,7 +9,6 @@ internal sealed class PostgresSwitchoverControl(NpgsqlDataSource source, Switcho
 {
     private readonly SwitchoverGuards _guards = new SwitchoverGuards(limits);
 
-    /// <inheritdoc />
     public async Task<SwitchoverPointer> ReadPointerAsync(CancellationToken cancellationToken)
     {
         var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
@@ -19,7 +18,6 @@ internal sealed class PostgresSwitchoverControl(NpgsqlDataSource source, Switcho
             Reason.InvalidConfiguration, $"The database has no schema {SwitchoverSql.Schema}: no switchover was prepared in it.");
     }
 
-    /// <inheritdoc />
     public async Task EndRunAsync(CancellationToken cancellationToken)
     {
         var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);

@@ -24,7 +24,6 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
     /// <param name="options">The node it is; its id is the run's.</param>
     /// <param name="log">The log, in the source.</param>
     /// <param name="control">The source's row.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="logger">Where moves and failures are logged.</param>
     public SwitchoverLeader(
         SwitchoverNodeOptions options, ISwitchoverLog log, ISwitchoverControl control, TimeProvider time, ILogger<SwitchoverNode> logger)
@@ -34,13 +33,10 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
         _node = new SwitchoverNode(options, log, control, NothingToPause.Instance, this, time, logger);
     }
 
-    /// <inheritdoc/>
     public CancellationToken CalledOff => _calledOff.Token;
 
-    /// <inheritdoc/>
     public string? CalledOffBecause { get; private set; }
 
-    /// <inheritdoc/>
     public async Task<string> BeginAsync(CancellationToken cancellationToken)
     {
         var view = await ResetAsync(cancellationToken).ConfigureAwait(false);
@@ -69,11 +65,9 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
             : throw new PgClusterException(Reason.SwitchoverNotReady, $"the nodes did not agree to begin: {view.LastError}");
     }
 
-    /// <inheritdoc/>
     public void Report(string status, SwitchoverProgress? progress) =>
         _status?.Report(progress is null ? status : SwitchoverStatusText.Of(status, progress));
 
-    /// <inheritdoc/>
     public async Task<string> PauseAsync(CancellationToken cancellationToken)
     {
         _synced.TrySetResult();
@@ -81,7 +75,6 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
         return $"{_node.View.Paused.Count - 1} applications are paused";
     }
 
-    /// <inheritdoc/>
     public async Task<string> FinishAsync(CancellationToken cancellationToken)
     {
         _executed.TrySetResult();
@@ -92,14 +85,12 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
                 Reason.SwitchoverCalledOff, $"the pointer is flipped, but the nodes called it off before they were told ({view.LastError}): each finds the pointer by itself");
     }
 
-    /// <inheritdoc/>
     public async Task<string> CancelAsync(string why, CancellationToken cancellationToken)
     {
         await _node.CancelAsync(why, cancellationToken).ConfigureAwait(false);
         return "the nodes know that it is off";
     }
 
-    /// <inheritdoc/>
     public async Task SyncAsync(IProgress<string> status, CancellationToken cancellationToken)
     {
         _status = status;
@@ -108,7 +99,6 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
         await _synced.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task ExecAsync(IProgress<string> status, CancellationToken cancellationToken)
     {
         _status = status;
@@ -116,7 +106,6 @@ internal sealed class SwitchoverLeader : ISwitchoverParticipants, ISwitchoverExe
         await _executed.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await _over.CancelAsync().ConfigureAwait(false);
@@ -173,6 +162,5 @@ internal interface ISwitchoverParticipants : IAsyncDisposable
 
     /// <summary>Tells every node that it is off: paused applications go on.</summary>
     /// <param name="why">For the log.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     Task<string> CancelAsync(string why, CancellationToken cancellationToken);
 }

@@ -32,9 +32,8 @@ internal sealed class SwitchoverOutbox(
     {
         try
         {
-            using var budget = new CancellationTokenSource(limits.LeaderTimeout, time);
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, budget.Token);
-            await log.AppendAsync(message, either.Token).ConfigureAwait(false);
+            using var budget = new TimeLimit(limits.LeaderTimeout, time, cancellationToken);
+            await log.AppendAsync(message, budget.Token).ConfigureAwait(false);
             return true;
         }
         catch (Exception exception) when (!cancellationToken.IsCancellationRequested)

@@ -140,7 +140,6 @@ internal static class FactsReader
     /// <param name="options">What is to be done.</param>
     /// <param name="applicationName">application_name of its connections; others with the same name are taken for ours.</param>
     /// <param name="time">The clock of the budgets.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     public static async Task<SwitchoverFacts> ReadAsync(
         SwitchoverOptions options, string applicationName, TimeProvider time, CancellationToken cancellationToken)
     {
@@ -193,14 +192,13 @@ internal static class FactsReader
         }
 
         var facts = new DatabaseFacts { Address = uri.ToString() };
-        using var deadline = new CancellationTokenSource(CatalogBudget, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
+        using var deadline = new TimeLimit(CatalogBudget, time, cancellationToken);
         try
         {
-            facts = await PathAsync(database, facts, either.Token).ConfigureAwait(false);
+            facts = await PathAsync(database, facts, deadline.Token).ConfigureAwait(false);
 
             // Behind a pooler that changes backends nothing else that is read here could be trusted.
-            return facts.BackendChanges ? facts : await ReadSideAsync(database, facts, options, either.Token).ConfigureAwait(false);
+            return facts.BackendChanges ? facts : await ReadSideAsync(database, facts, options, deadline.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

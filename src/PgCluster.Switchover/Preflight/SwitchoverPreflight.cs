@@ -14,7 +14,6 @@ internal static partial class SwitchoverPreflight
 
     /// <summary>Judges.</summary>
     /// <param name="facts">Both servers.</param>
-    /// <param name="options">What was asked.</param>
     public static SwitchoverAssessment Assess(SwitchoverFacts facts, SwitchoverOptions options)
     {
         PreflightCheck[] first =

@@ -64,7 +64,6 @@ internal sealed class ChangeSync : IAsyncDisposable
     /// A session inside of a transaction that keeps writers away: nothing changes from one statement to the next, and the log is emptied when it commits. Null
     /// while the application writes.
     /// </param>
-    /// <param name="cancellationToken">Ends it.</param>
     /// <returns>Rows of the log that were applied.</returns>
     internal async Task<long> SyncAsync(NpgsqlConnection? fenced, CancellationToken cancellationToken)
     {
@@ -118,7 +117,6 @@ internal sealed class ChangeSync : IAsyncDisposable
         return changes;
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         if (_prepared.Count > 0)

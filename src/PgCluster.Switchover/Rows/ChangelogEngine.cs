@@ -28,7 +28,6 @@ internal sealed class ChangelogEngine(
     private bool _targetTracked;
     private bool _resumed;
 
-    /// <inheritdoc/>
     /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: tables without a key, or rights are missing.</exception>
     public Task<string> TrackAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Tracking changes", async () =>
     {
@@ -44,7 +43,6 @@ internal sealed class ChangelogEngine(
         return Invariant($"{tables.Count} tables are tracked, {installed} of them from now on");
     });
 
-    /// <inheritdoc/>
     public async Task<string> CopyAsync(IProgress<SwitchoverProgress> progress, CancellationToken cancellationToken)
     {
         if (following)
@@ -72,7 +70,6 @@ internal sealed class ChangelogEngine(
         return Invariant($"{copied.Tables} tables, {copied.Rows} rows, {copied.Bytes} bytes copied in {copied.ElapsedSeconds:0.0} s");
     }
 
-    /// <inheritdoc/>
     public Task<string> CatchUpAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Catching up", async () =>
     {
         await VerifyAsync(cancellationToken).ConfigureAwait(false);
@@ -104,7 +101,6 @@ internal sealed class ChangelogEngine(
         return Invariant($"{changes} changes applied in {rounds} syncs and {time.GetElapsedTime(began).TotalSeconds:0.0} s");
     });
 
-    /// <inheritdoc/>
     public Task<long> GetLagAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Reading the change log", async () =>
     {
         // A session of its own: it may be asked while a sync runs.
@@ -116,7 +112,6 @@ internal sealed class ChangelogEngine(
             : throw new PgClusterException(Reason.PlanStale, $"{databases.SourceUri} keeps no changes");
     });
 
-    /// <inheritdoc/>
     /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: triggers were dropped or disabled.</exception>
     /// <remarks>The log is emptied in the fence's transaction: when that flips the pointer, the last sync is part of it.</remarks>
     public Task<string> DrainAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("The last sync", async () =>
@@ -128,7 +123,6 @@ internal sealed class ChangelogEngine(
         return Invariant($"the last {changes} changes applied");
     });
 
-    /// <inheritdoc/>
     public Task<string> TurnAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Turning the flow", async () =>
     {
         if (!options.WayBack)
@@ -145,10 +139,8 @@ internal sealed class ChangelogEngine(
         return "changes of the target are kept from now on";
     });
 
-    /// <inheritdoc/>
     public Task<string> TurnBackAsync(CancellationToken cancellationToken) => Task.FromResult("changes are followed as before");
 
-    /// <inheritdoc/>
     public async Task<string> FlowBackAsync(CancellationToken cancellationToken) => await SwitchoverSession.GuardAsync("Removing the flow", async () =>
     {
         await CloseAsync().ConfigureAwait(false);
@@ -162,7 +154,6 @@ internal sealed class ChangelogEngine(
         return options.WayBack ? "changes of the target are kept for a way back" : "nothing is left behind";
     }).ConfigureAwait(false);
 
-    /// <inheritdoc/>
     public async Task<string> AbandonAsync(CancellationToken cancellationToken)
     {
         await CloseAsync().ConfigureAwait(false);
@@ -193,7 +184,6 @@ internal sealed class ChangelogEngine(
         return failure is null ? "nothing is left on either side" : throw SwitchoverSession.Failure("Removing the tracking", failure);
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await CloseAsync().ConfigureAwait(false);
 
     private async Task<SwitchoverCatalog> CatalogAsync(CancellationToken cancellationToken)

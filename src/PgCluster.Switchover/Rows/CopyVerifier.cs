@@ -24,7 +24,6 @@ internal static class CopyVerifier
     /// <param name="tables">Tables of the source's catalog; they are on both sides.</param>
     /// <param name="mode">How much.</param>
     /// <param name="time">Measures.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.PostgresUnavailable"/>: one side could not be read to the end.</exception>
     public static async Task<CopyVerification> CompareAsync(
         IReadOnlyList<NpgsqlConnection> source, IReadOnlyList<NpgsqlConnection> target, IReadOnlyList<SwitchoverTable> tables, SwitchoverVerify mode,

@@ -16,7 +16,6 @@ internal sealed class LiveVerification(SwitchoverSite site, SwitchoverDatabases 
     /// <summary>Compares.</summary>
     /// <param name="tables">The tables of the source's catalog.</param>
     /// <param name="drain">Returns when the target has everything that is committed on the source.</param>
-    /// <param name="cancellationToken">Ends it.</param>
     /// <returns>What a report says of it.</returns>
     /// <exception cref="PgClusterException"><see cref="Reason.VerificationFailed"/>: they differ, and in what.</exception>
     internal async Task<string> RunAsync(
@@ -142,7 +141,6 @@ internal sealed class SnapshotGroup : IAsyncDisposable
     /// <summary>Opens it.</summary>
     /// <param name="database">Where.</param>
     /// <param name="count">How many connections; 1 at least.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     public static async Task<SnapshotGroup> OpenAsync(NpgsqlDataSource database, int count, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(count, 1);
@@ -176,7 +174,6 @@ internal sealed class SnapshotGroup : IAsyncDisposable
         }
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await CloseAsync(Connections).ConfigureAwait(false);
 
     private static async Task CloseAsync(IEnumerable<NpgsqlConnection> connections)

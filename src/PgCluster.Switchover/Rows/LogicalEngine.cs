@@ -11,7 +11,6 @@ namespace PgCluster.Switchover;
 /// <param name="catalog">The source's.</param>
 /// <param name="options">What the user asked for; its URIs are those of <paramref name="databases"/>.</param>
 /// <param name="links">Names of this run's links.</param>
-/// <param name="time">The clock.</param>
 /// <param name="logger">Where the copy is logged.</param>
 internal sealed class LogicalEngine(
     SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverOptions options, RunLinks links, TimeProvider time, ILogger logger) : IDataEngine
@@ -22,7 +21,6 @@ internal sealed class LogicalEngine(
     private LogicalReplicationConnection? _slotOwner;
     private string? _snapshot;
 
-    /// <inheritdoc/>
     public async Task<string> TrackAsync(CancellationToken cancellationToken)
     {
         if (links.Flowing)
@@ -53,7 +51,6 @@ internal sealed class LogicalEngine(
             $"slot {_link.Name} from {slot.ConsistentPoint}, {_catalog.Tables.Count} tables published{(whole > 0 ? $", {whole} of them by whole rows" : "")}");
     }
 
-    /// <inheritdoc/>
     public async Task<string> CopyAsync(IProgress<SwitchoverProgress> progress, CancellationToken cancellationToken)
     {
         if (links.Flowing || await _link.HasSubscriptionAsync(cancellationToken).ConfigureAwait(false))
@@ -73,7 +70,6 @@ internal sealed class LogicalEngine(
         return Invariant($"{copied.Tables} tables, {copied.Rows} rows, {copied.Bytes} bytes in {copied.ElapsedSeconds:0.0} s");
     }
 
-    /// <inheritdoc/>
     public async Task<string> CatchUpAsync(CancellationToken cancellationToken)
     {
         // In a rollback it is there already, unless the run before died between its flip and its end.
@@ -93,17 +89,14 @@ internal sealed class LogicalEngine(
         return Invariant($"{lag} bytes behind after {time.GetElapsedTime(began).TotalSeconds:0.0} s");
     }
 
-    /// <inheritdoc/>
     public Task<long> GetLagAsync(CancellationToken cancellationToken) => _link.GetLagAsync(cancellationToken);
 
-    /// <inheritdoc/>
     public async Task<string> DrainAsync(CancellationToken cancellationToken)
     {
         var took = await _link.SettleAsync(time, cancellationToken).ConfigureAwait(false);
         return Invariant($"the target had every commit after {took.TotalMilliseconds:0} ms");
     }
 
-    /// <inheritdoc/>
     public async Task<string> TurnAsync(CancellationToken cancellationToken)
     {
         await _link.DisableAsync(cancellationToken).ConfigureAwait(false);
@@ -116,14 +109,12 @@ internal sealed class LogicalEngine(
         return $"slot {_back.Name} keeps what changes on the target from here on";
     }
 
-    /// <inheritdoc/>
     public async Task<string> TurnBackAsync(CancellationToken cancellationToken)
     {
         await SubscribeAsync(cancellationToken).ConfigureAwait(false);
         return $"{_link.Name} flows again";
     }
 
-    /// <inheritdoc/>
     public async Task<string> FlowBackAsync(CancellationToken cancellationToken)
     {
         await _link.RemoveAsync(time, cancellationToken).ConfigureAwait(false);
@@ -138,7 +129,6 @@ internal sealed class LogicalEngine(
         return $"{_back.Name} keeps the old database in step with the new one";
     }
 
-    /// <inheritdoc/>
     public async Task<string> AbandonAsync(CancellationToken cancellationToken)
     {
         await ReleaseSnapshotAsync().ConfigureAwait(false);
@@ -156,7 +146,6 @@ internal sealed class LogicalEngine(
         return "publication, slot and subscription removed";
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await ReleaseSnapshotAsync().ConfigureAwait(false);
 
     /// <summary>

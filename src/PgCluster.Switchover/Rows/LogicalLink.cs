@@ -93,7 +93,6 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
 
     /// <summary>Starts to apply what the slot kept.</summary>
     /// <param name="publisher">How the subscribing server reaches the publishing one.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     internal async Task SubscribeAsync(LibpqUri publisher, CancellationToken cancellationToken)
     {
         // One without a slot was about to be dropped when its server, or the run, died.
@@ -281,7 +280,6 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
 /// Tells a replication worker that fails again and again from one that is busy with a large transaction or table: neither gets on for a long time, but the
 /// failing one is away most of that time. Works on every version: how often a worker failed is counted by servers from 15 on only.
 /// </summary>
-/// <param name="time">The clock.</param>
 internal sealed class ApplyWatch(TimeProvider time)
 {
     /// <summary>How long it may not get on. Longer than a server that crashed needs to come up again.</summary>

@@ -12,7 +12,6 @@ internal static class SequenceSync
     /// <param name="source">Reads there.</param>
     /// <param name="target">Writes there, with a right to UPDATE each sequence.</param>
     /// <param name="sequences">Names, the same on both sides.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     internal static async Task CopyAsync(
         NpgsqlConnection source, NpgsqlConnection target, IReadOnlyList<TableName> sequences, CancellationToken cancellationToken)
     {

@@ -24,7 +24,6 @@ internal sealed class SlotWitness : IAsyncDisposable
     /// <summary>Waits, as every new slot does, for the transactions of the server to end.</summary>
     /// <param name="server">Any database of the server, with the right to replicate.</param>
     /// <param name="slot">The slot that is to be made; the witness, which is temporary, has its name and a suffix.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     internal static async Task<SlotWitness> CallAsync(NpgsqlDataSource server, string slot, CancellationToken cancellationToken)
     {
         var connection = await server.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
@@ -50,7 +49,6 @@ internal sealed class SlotWitness : IAsyncDisposable
         """,
         cancellationToken);
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         // The session goes back to a pool, and a temporary slot lives as long as its session.

@@ -19,7 +19,6 @@ internal sealed record SwitchoverDefinition(SwitchoverOptions Options, Switchove
     public bool GoesOnWith(SwitchoverDefinition? other) => other is { Rollback: false } && !Rollback && other.Engine == Engine
         && other.Options.Schemas.SequenceEqual(Options.Schemas) && other.Options.ExcludedTables.SequenceEqual(Options.ExcludedTables);
 
-    /// <summary>As JSON.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, SwitchoverJson.Default.SwitchoverDefinition);
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>

@@ -11,7 +11,6 @@ namespace PgCluster.Switchover;
 /// <param name="definition">What is moved; its URIs are those of <paramref name="databases"/>.</param>
 /// <param name="limits">Time limits and lock numbers.</param>
 /// <param name="runId">The run.</param>
-/// <param name="time">The clock.</param>
 internal sealed class SwitchoverSite(
     SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverDefinition definition, SwitchoverLimits limits, Guid runId, TimeProvider time) : ISwitchoverSite, IFencedSource
 {
@@ -31,12 +30,10 @@ internal sealed class SwitchoverSite(
 
     private WriteFence Fence => _fence ?? throw new InvalidOperationException("the tables are not locked");
 
-    /// <inheritdoc/>
     public CancellationToken FenceLost => _fence?.Lost ?? CancellationToken.None;
 
     private SwitchoverOptions Options => definition.Options;
 
-    /// <inheritdoc/>
     public async Task<string> LockAsync(CancellationToken cancellationToken)
     {
         _session = await databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
@@ -56,7 +53,6 @@ internal sealed class SwitchoverSite(
         return Invariant($"lock {limits.ExecutorLock} held by backend {_session.ProcessID}");
     }
 
-    /// <inheritdoc/>
     public async Task<string> UnlockAsync(CancellationToken cancellationToken)
     {
         if (_session is not { } session)
@@ -86,17 +82,13 @@ internal sealed class SwitchoverSite(
         }
     }
 
-    /// <inheritdoc/>
     public Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken) =>
         _watch.DuringAsync(token => SwitchoverSession.GuardAsync("A statement", () => run(token)), cancellationToken);
 
-    /// <inheritdoc/>
     public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => DatabaseSettings.BringAsync(databases, cancellationToken);
 
-    /// <inheritdoc/>
     public Task<string> AnalyzeAsync(CancellationToken cancellationToken) => TargetStatistics.GatherAsync(databases, catalog, Options, cancellationToken);
 
-    /// <inheritdoc/>
     public async Task<string> BringSchemaAsync(CancellationToken cancellationToken)
     {
         // It came over whole or not at all, so one look tells what an interrupted run has done.
@@ -108,7 +100,6 @@ internal sealed class SwitchoverSite(
     }
 
     /// <summary>Empties the target of what the run brought over: the schema, or the rows when the schema was there before.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
     public async Task ClearTargetAsync(CancellationToken cancellationToken)
     {
         if (await Sql.ScalarAsync(databases.Target, $"SELECT to_regclass('{SchemaBefore}')::text", cancellationToken).ConfigureAwait(false) is not null)
@@ -132,22 +123,18 @@ internal sealed class SwitchoverSite(
         await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task<string> FinishSchemaAsync(CancellationToken cancellationToken) =>
         await _schema.PostDataAsync(cancellationToken).ConfigureAwait(false);
 
-    /// <inheritdoc/>
     public Task<string> VerifyAsync(Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken) =>
         new LiveVerification(this, databases, Options, time).RunAsync(catalog.Tables, drain, cancellationToken);
 
-    /// <inheritdoc/>
     public async Task<string> FenceAsync(CancellationToken cancellationToken)
     {
         _fence = await WriteFence.AcquireAsync(Session, catalog.Tables, limits, time, cancellationToken).ConfigureAwait(false);
         return $"{catalog.Tables.Count} tables locked";
     }
 
-    /// <inheritdoc/>
     public async Task<string> UnfenceAsync(CancellationToken cancellationToken)
     {
         if (_fence is { } fence)
@@ -159,10 +146,8 @@ internal sealed class SwitchoverSite(
         return "writers go on";
     }
 
-    /// <inheritdoc/>
     public Task UseAsync(Func<NpgsqlConnection, Task> use) => Fence.UseAsync(use);
 
-    /// <inheritdoc/>
     public async Task<string> CopySequencesAsync(CancellationToken cancellationToken)
     {
         var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
@@ -171,7 +156,6 @@ internal sealed class SwitchoverSite(
         return $"{catalog.Sequences.Count} sequences";
     }
 
-    /// <inheritdoc/>
     public async Task<string> OpenTargetAsync(CancellationToken cancellationToken)
     {
         var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
@@ -192,7 +176,6 @@ internal sealed class SwitchoverSite(
         return _targetMessage is null ? "it takes writes" : "it takes writes again";
     }
 
-    /// <inheritdoc/>
     public async Task<string> CloseTargetAsync(CancellationToken cancellationToken)
     {
         if (_targetMessage is not { } message)
@@ -211,7 +194,6 @@ internal sealed class SwitchoverSite(
         return "it refuses writes again";
     }
 
-    /// <inheritdoc/>
     public async Task<string> FlipAsync(CancellationToken cancellationToken)
     {
         var fence = Fence;
@@ -231,7 +213,6 @@ internal sealed class SwitchoverSite(
         return $"{databases.SourceUri} refuses writes, {databases.TargetUri} is in charge";
     }
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await UnfenceAsync(CancellationToken.None).ConfigureAwait(false);

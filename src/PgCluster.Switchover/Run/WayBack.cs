@@ -8,7 +8,6 @@ internal static class WayBack
     /// <summary>Oids of the tables whose changes are kept, by either engine; none when the way back has ended.</summary>
     /// <param name="connection">To the database in charge.</param>
     /// <param name="runId">The run that led there.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     public static async Task<IReadOnlySet<uint>> ReadTablesAsync(NpgsqlConnection connection, Guid runId, CancellationToken cancellationToken)
     {
         var links = RunLinks.Of(runId);
@@ -27,7 +26,6 @@ internal static class WayBack
     /// <param name="databases">Its source is in charge.</param>
     /// <param name="options">What is moved.</param>
     /// <param name="runId">The run that led there.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     public static Task<IReadOnlyList<PreflightCheck>> CheckAsync(
         SwitchoverDatabases databases, SwitchoverOptions options, Guid runId, CancellationToken cancellationToken) =>
         SwitchoverSession.GuardAsync("Comparing the schemas", async () =>

@@ -37,7 +37,6 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
     /// <param name="connection">The session that holds the executor's lock, outside a transaction; stays the caller's.</param>
     /// <param name="tables">The tables; partitioned parents are added.</param>
     /// <param name="limits">How long to wait for writers, and how long the server lets the transaction idle before it ends it and lets them go on.</param>
-    /// <param name="time">The clock.</param>
     /// <param name="cancellationToken">Ends the wait; nothing stays locked.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.BlockedBySessions"/>: somebody kept writing; and what <see cref="SwitchoverGuards.Explain"/> has.
@@ -83,7 +82,6 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
         await Sql.ExecuteAsync(_connection, "COMMIT", CancellationToken.None).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task UseAsync(Func<NpgsqlConnection, Task> use)
     {
         await _turn.WaitAsync(CancellationToken.None).ConfigureAwait(false);

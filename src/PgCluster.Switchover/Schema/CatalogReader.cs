@@ -118,7 +118,6 @@ internal static class CatalogReader
     /// <summary>Reads it in one consistent look.</summary>
     /// <param name="source">Either database.</param>
     /// <param name="options">What is moved.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     public static async Task<SwitchoverCatalog> ReadAsync(NpgsqlDataSource source, SwitchoverOptions options, CancellationToken cancellationToken)
     {
         var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);

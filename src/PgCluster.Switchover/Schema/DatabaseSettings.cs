@@ -82,6 +82,5 @@ internal sealed record DatabaseSetting(string Name, string Command, string Value
     /// <summary>Whether a run sets it: what the target has a value of its own for stays.</summary>
     public bool IsBroughtTo(IEnumerable<DatabaseSetting> target) => Command.Length > 0 && target.All(s => s.Name != Name);
 
-    /// <inheritdoc/>
     public override string ToString() => Name;
 }

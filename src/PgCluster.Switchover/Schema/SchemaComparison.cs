@@ -211,7 +211,6 @@ internal static class SchemaComparison
 /// <param name="Refuses">True when rows of the source would be refused or lost; false when only a rule or default is another afterwards.</param>
 internal sealed record SchemaDifference(string Where, string What, string Source, string Target, bool Refuses)
 {
-    /// <inheritdoc/>
     public override string ToString() => (Source, Target) switch
     {
         ("", "") => $"{Where}: {What}",

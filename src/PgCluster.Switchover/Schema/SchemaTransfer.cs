@@ -78,12 +78,10 @@ internal sealed class SchemaTransfer(
     private string Archive => Path.Combine(_directory ??= Directory.CreateTempSubdirectory("pgcluster-schema-").FullName, "schema.dump");
 
     /// <summary>Looks at what the target holds; to be kept before <see cref="PreDataAsync"/> is called, so that another process can undo it.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
     public async Task<SchemaInventory> LookAsync(CancellationToken cancellationToken) =>
         Before ??= new SchemaInventory(await NamesAsync(databases.Target, Inventory, cancellationToken).ConfigureAwait(false));
 
     /// <summary>Reads the source's schema and makes everything rows need: schemas, types, functions, tables, sequences. All of it or nothing.</summary>
-    /// <param name="cancellationToken">Ends it.</param>
     /// <returns>What a report says of it.</returns>
     /// <exception cref="PgClusterException"><see cref="Reason.MissingProgram"/>: no pg_dump that is new enough; <see cref="Reason.PreflightFailed"/>:
     /// pg_dump or pg_restore refused; <see cref="Reason.PostgresUnavailable"/>: a server did.</exception>

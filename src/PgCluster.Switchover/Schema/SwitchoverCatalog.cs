@@ -75,7 +75,6 @@ internal sealed record SwitchoverTable
 }
 
 /// <summary>A column of a table that is moved.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Type">Its type with modifiers, as format_type says.</param>
 /// <param name="NotNull">True when it takes no NULL.</param>
 /// <param name="Generated">True when the server computes it: it is not copied.</param>
@@ -88,17 +87,14 @@ internal sealed record SwitchoverColumn(
 
 /// <summary>A check or exclusion constraint.</summary>
 /// <param name="Owner">The table or domain it is on.</param>
-/// <param name="Name">Its name.</param>
 /// <param name="Definition">As pg_get_constraintdef says, names qualified.</param>
 internal sealed record SwitchoverCheck(TableName Owner, string Name, string Definition);
 
 /// <summary>An enum type.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Labels">Its labels in order.</param>
 internal sealed record SwitchoverEnum(TableName Name, IReadOnlyList<string> Labels);
 
 /// <summary>A foreign key.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Table">The table that refers.</param>
 /// <param name="Referenced">The table referred to.</param>
 /// <param name="Definition">As pg_get_constraintdef says, names qualified.</param>
@@ -106,7 +102,6 @@ internal sealed record SwitchoverEnum(TableName Name, IReadOnlyList<string> Labe
 internal sealed record SwitchoverForeignKey(string Name, TableName Table, TableName Referenced, string Definition, bool Deferrable);
 
 /// <summary>A sequence without its position.</summary>
-/// <param name="Name">Its name.</param>
 /// <param name="Minimum">Lowest value.</param>
 /// <param name="Maximum">Highest value.</param>
 /// <param name="Increment">Step.</param>
@@ -115,7 +110,6 @@ internal sealed record SwitchoverSequence(TableName Name, long Minimum, long Max
 
 /// <summary>A unique index.</summary>
 /// <param name="Table">Its table.</param>
-/// <param name="Name">Its name.</param>
 /// <param name="Columns">Its columns and expressions, in order.</param>
 /// <param name="Rule">What else it says: its predicate, and whether NULLs are equal; empty for neither.</param>
 internal sealed record SwitchoverUnique(TableName Table, string Name, IReadOnlyList<string> Columns, string Rule)

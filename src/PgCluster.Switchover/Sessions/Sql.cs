@@ -107,6 +107,5 @@ internal readonly record struct TableName(string Schema, string Name)
             ? $"E'{text.Replace("\\", @"\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'"
             : $"'{text.Replace("'", "''", StringComparison.Ordinal)}'";
 
-    /// <inheritdoc/>
     public override string ToString() => $"{Schema}.{Name}";
 }

@@ -32,14 +32,12 @@ internal sealed class SwitchoverDatabases : IAsyncDisposable
     public NpgsqlDataSource Target { get; }
 
     /// <summary>Whether both are on one running server. A system identifier does not tell: a copy of a server has the same.</summary>
-    /// <param name="cancellationToken">Ends the wait.</param>
     public Task<bool> AreOnOneServerAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync("Comparing the servers", async () =>
     {
         const string Server = "SELECT extract(epoch FROM pg_postmaster_start_time()) || ' ' || current_setting('port')";
         return await Sql.ScalarAsync(Source, Server, cancellationToken).ConfigureAwait(false) == await Sql.ScalarAsync(Target, Server, cancellationToken).ConfigureAwait(false);
     });
 
-    /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
         await Source.DisposeAsync().ConfigureAwait(false);

@@ -36,7 +36,6 @@ internal static class SwitchoverSession
     /// <param name="connection">Where.</param>
     /// <param name="snapshot">An exported snapshot to read at; null for its own.</param>
     /// <param name="readOnly">False when it also purges the change log.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     internal static Task BeginReadAsync(NpgsqlConnection connection, string? snapshot, bool readOnly, CancellationToken cancellationToken) =>
         Sql.ExecuteAsync(
             connection,
@@ -56,7 +55,6 @@ internal static class SwitchoverSession
     /// <summary>Begins a transaction that writes rows as they are: no foreign key is checked and no trigger of the application fires.</summary>
     /// <param name="connection">Where.</param>
     /// <param name="durable">True when its commit must survive a crash of the server.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: the role may not.</exception>
     internal static async Task BeginApplyAsync(NpgsqlConnection connection, bool durable, CancellationToken cancellationToken)
     {
@@ -90,7 +88,6 @@ internal static class SwitchoverSession
     /// </summary>
     /// <param name="connection">In a transaction. What <paramref name="read"/> writes there is undone.</param>
     /// <param name="read">Reads.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     internal static async Task LetGoAsync(NpgsqlConnection connection, Func<Task> read, CancellationToken cancellationToken)
     {
         await Sql.ExecuteAsync(connection, "SAVEPOINT pgcluster_read", cancellationToken).ConfigureAwait(false);

@@ -20,7 +20,7 @@ public sealed class GuardedLab : ClusterLab
     protected override Dictionary<string, string> Settings => new() { ["failover.mode"] = "manual", ["leader.ttl"] = "10s", ["failover.health_check_timeout"] = "8s" };
 
     /// <summary>The cluster with the certificate of one of <see cref="People"/>, and perhaps another idea of who may lose data.</summary>
-    public ClusterConnection As(GrpcTlsOptions who, string mayLoseData = "client") => ClusterConnection.Open(
+    internal ClusterConnection As(GrpcTlsOptions who, string mayLoseData = "client") => ClusterConnection.Open(
         Info.ConfigFile, new Dictionary<string, string> { ["tls.cert_file"] = who.CertFile!, ["tls.key_file"] = who.KeyFile!, ["tls.data_loss_operators"] = mayLoseData });
 
     public string LogOf(string process) => File.ReadAllText(Info.Processes.Single(p => p.Name == process).LogFile);
@@ -42,7 +42,7 @@ public sealed class GuardedLab : ClusterLab
         People.Dispose();
     }
 
-    protected override PlaygroundManager MakeManager() => new(null, TimeProvider.System, _ => new Launcher(this), () => PlaygroundPrograms.Find());
+    private protected override PlaygroundManager MakeManager() => new(null, TimeProvider.System, _ => new Launcher(this), () => PlaygroundPrograms.Find());
 
     private sealed class Launcher(GuardedLab lab) : IPlaygroundLauncher
     {

@@ -38,15 +38,15 @@ public class ClusterLab : IAsyncLifetime
 
     public PlaygroundInfo Info { get; private set; } = null!;
 
-    public ClusterConnection Cluster { get; private set; } = null!;
+    internal ClusterConnection Cluster { get; private set; } = null!;
 
     internal LoadedConfig Loaded { get; private set; } = null!;
 
-    public EtcdStore Store { get; private set; } = null!;
+    internal EtcdStore Store { get; private set; } = null!;
 
-    public GrpcClusterPeers Peers { get; private set; } = null!;
+    internal GrpcClusterPeers Peers { get; private set; } = null!;
 
-    public ClusterConfig Config => Loaded.Config;
+    internal ClusterConfig Config => Loaded.Config;
 
     /// <summary>Whom the cluster's processes and files belong to; null for whoever runs the tests.</summary>
     internal static OsAccount? Account { get; } = OsAccount.IsRoot ? OsAccount.Find("postgres") : null;
@@ -96,7 +96,7 @@ public class ClusterLab : IAsyncLifetime
     }
 
     /// <summary>The process of that name as it runs now, one that was started again included.</summary>
-    public ProcessIdentity Process(string name) =>
+    internal ProcessIdentity Process(string name) =>
         ProcessIdentity.Find(_pids.TryGetValue(name, out var again) ? again : Info.Processes.Single(p => p.Name == name).Pid)
         ?? throw new InvalidOperationException($"{name} does not run");
 
@@ -140,7 +140,7 @@ public class ClusterLab : IAsyncLifetime
     }
 
     /// <summary>Starts one more agent, of a node that may have one, by another configuration. Whoever calls ends it.</summary>
-    public async Task<ProcessIdentity> StartAgentByAsync(string node, string configFile, string logFile)
+    internal async Task<ProcessIdentity> StartAgentByAsync(string node, string configFile, string logFile)
     {
         var command = _commands["agent-" + node];
         using var process = await DetachedProcess.StartAsync(command with { Arguments = [.. command.Arguments.Select(a => a == Info.ConfigFile ? configFile : a)] }, logFile, Token);
@@ -148,14 +148,14 @@ public class ClusterLab : IAsyncLifetime
     }
 
     /// <summary>What makes the playground.</summary>
-    protected virtual PlaygroundManager MakeManager() => new();
+    private protected virtual PlaygroundManager MakeManager() => new();
 
     /// <summary>The postmaster of a node as its data directory says.</summary>
-    public ProcessIdentity Postmaster(string node) => ProcessIdentity.Find(int.Parse(
+    internal ProcessIdentity Postmaster(string node) => ProcessIdentity.Find(int.Parse(
         File.ReadLines(Path.Combine(Info.Path, node, "data", "postmaster.pid")).First(), CultureInfo.InvariantCulture))!.Value;
 
     /// <summary>Ends a node's PostgreSQL: by a kill, or as its administrator would. It is gone when this returns; it may be gone already, where its guard was quicker.</summary>
-    public async Task EndPostmasterAsync(string node, UnixSignal signal)
+    internal async Task EndPostmasterAsync(string node, UnixSignal signal)
     {
         if (DataDirectoryProcesses.FindPostmaster(Path.Combine(Info.Path, node, "data")) is { } postmaster)
         {
@@ -235,7 +235,7 @@ public class ClusterLab : IAsyncLifetime
     }
 
     /// <summary>Writers that commit as an application does, through its pooler. They rest between commits: what is under test needs the processors as well.</summary>
-    public Task<WriteGapMeter> StartWritersAsync(int writers) =>
+    internal Task<WriteGapMeter> StartWritersAsync(int writers) =>
         WriteGapMeter.StartAsync(new WriteGapOptions { Uri = Info.ClientUri, Writers = writers, PauseBetweenCommits = TimeSpan.FromMilliseconds(50) }, Token);
 
     /// <summary>Writes one row through a pooler and reads which server took it.</summary>

@@ -90,7 +90,7 @@ public sealed class EtcdServer : IAsyncDisposable
     }
 
     /// <summary>Options for a store with a namespace of its own.</summary>
-    public EtcdOptions ClientOptions(string? ns = null) => new()
+    internal EtcdOptions ClientOptions(string? ns = null) => new()
     {
         Endpoints = [.. Members.Select(member => member.ClientUrl)],
         Namespace = ns ?? $"/test-{Guid.NewGuid():N}",
@@ -101,7 +101,7 @@ public sealed class EtcdServer : IAsyncDisposable
     };
 
     /// <summary>A store with a namespace of its own, or the one given.</summary>
-    public EtcdStore Connect(string? ns = null, ILogger? logger = null) =>
+    internal EtcdStore Connect(string? ns = null, ILogger? logger = null) =>
         new(ClientOptions(ns), TimeProvider.System, logger ?? NullLogger.Instance);
 
     /// <summary>Runs etcdctl against all members and returns what it printed.</summary>

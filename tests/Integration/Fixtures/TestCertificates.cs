@@ -23,16 +23,16 @@ public sealed class TestCertificates : IDisposable
     }
 
     /// <summary>What a client of this authority connects with.</summary>
-    public GrpcTlsOptions Client => new(CaFile, PathOf("client.crt"), PathOf("client.key"));
+    internal GrpcTlsOptions Client => new(CaFile, PathOf("client.crt"), PathOf("client.key"));
 
     /// <summary>What a client that only reads connects with: another name of the same authority.</summary>
-    public GrpcTlsOptions Scraper => new(CaFile, PathOf("scraper.crt"), PathOf("scraper.key"));
+    internal GrpcTlsOptions Scraper => new(CaFile, PathOf("scraper.crt"), PathOf("scraper.key"));
 
     /// <summary>What a server of this authority listens with: that of a node.</summary>
-    public GrpcTlsOptions Server => new(CaFile, PathOf("server.crt"), PathOf("server.key"));
+    internal GrpcTlsOptions Server => new(CaFile, PathOf("server.crt"), PathOf("server.key"));
 
     /// <summary>What a client without a certificate connects with.</summary>
-    public GrpcTlsOptions WithoutCertificate => new(CaFile, null, null);
+    internal GrpcTlsOptions WithoutCertificate => new(CaFile, null, null);
 
     /// <summary>The authority's own certificate.</summary>
     public string CaFile => PathOf("ca.crt");
@@ -46,7 +46,7 @@ public sealed class TestCertificates : IDisposable
         [$"--cacert={CaFile}", $"--cert={PathOf("client.crt")}", $"--key={PathOf("client.key")}"];
 
     /// <summary>Puts ca.crt, server.crt and server.key where the servers' user reads them.</summary>
-    public GrpcTlsOptions CopyServerTo(string directory)
+    internal GrpcTlsOptions CopyServerTo(string directory)
     {
         return new GrpcTlsOptions(Copy("ca.crt"), Copy("server.crt"), Copy("server.key"));
 

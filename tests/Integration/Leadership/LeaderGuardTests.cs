@@ -75,7 +75,7 @@ public sealed class LeaderGuardTests(GuardLabs labs) : IClassFixture<GuardLabs>,
     [Theory]
     [InlineData(UnixSignal.Stop, Traits = ["Run", "all"])]
     [InlineData(UnixSignal.Kill)]
-    public async Task It_needs_nothing_of_its_parent(UnixSignal signal)
+    internal async Task It_needs_nothing_of_its_parent(UnixSignal signal)
     {
         // Beside it, so that it is the guard's parent, as an agent is.
         using var parent = Process.Start(new ProcessStartInfo("/bin/sh", ["-c", "\"$@\" 2>/dev/null & wait", "sh", .. GuardLab.Command, _lab.Data]))!;

@@ -17,7 +17,7 @@ public sealed class AdoptionLab : ClusterLab
 
     protected override bool Synchronous => false;
 
-    protected override PlaygroundManager MakeManager() => new(
+    private protected override PlaygroundManager MakeManager() => new(
         null, TimeProvider.System,
         options => new DirectLauncher { Then = (run, token) => new AgentLauncher(options.AgentExecutable).LaunchAsync(run, token) },
         () => PlaygroundPrograms.Find());

@@ -24,11 +24,11 @@ public sealed class PacemakerCluster : IAsyncLifetime
 
     internal PacemakerHosts Hosts { get; private set; } = null!;
 
-    public ClusterConnection Cluster { get; private set; } = null!;
+    internal ClusterConnection Cluster { get; private set; } = null!;
 
-    public EtcdStore Store { get; private set; } = null!;
+    internal EtcdStore Store { get; private set; } = null!;
 
-    public ClusterConfig Config { get; private set; } = null!;
+    internal ClusterConfig Config { get; private set; } = null!;
 
     public string ClientUri => Hosts.ClientUri;
 

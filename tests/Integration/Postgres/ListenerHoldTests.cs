@@ -82,7 +82,7 @@ public sealed class ListenerHoldTests : IAsyncDisposable
     [Trait("Run", "all")]
     [InlineData(UnixSignal.Interrupt)]
     [InlineData(UnixSignal.Quit)]
-    public async Task A_stop_by_hand_ends_the_hold(UnixSignal stop)
+    internal async Task A_stop_by_hand_ends_the_hold(UnixSignal stop)
     {
         var (options, server) = await StartAsync();
         using var hold = server.HoldListeners();

@@ -21,7 +21,7 @@ public sealed class PostgresLab : IAsyncDisposable
 
     public string Root => _root.Value;
 
-    public static OsAccount? Account { get; } = OsAccount.IsRoot ? OsAccount.Find("postgres") : null;
+    internal static OsAccount? Account { get; } = OsAccount.IsRoot ? OsAccount.Find("postgres") : null;
 
     /// <summary>Programs of another version than the machine's newest, which may lack those of a client; null for the machine's.</summary>
     public string? OtherBinaries { get; init; }
@@ -32,7 +32,7 @@ public sealed class PostgresLab : IAsyncDisposable
     private string Bin => OtherBinaries ?? PostgresBinaries.Find(null);
 
     /// <summary>Options of a new server: a primary made by initdb, not started.</summary>
-    public async Task<LocalPostgresOptions> CreatePrimaryAsync(string name, string extraSettings = "")
+    internal async Task<LocalPostgresOptions> CreatePrimaryAsync(string name, string extraSettings = "")
     {
         var options = NewOptions(name);
         await (OtherBinaries is null && !IsForeign
@@ -61,7 +61,7 @@ public sealed class PostgresLab : IAsyncDisposable
     /// <summary>
     /// Options of a new server for a standby of a running one, on a port of its own: what the other one began with, so that it gets all that was done since by streaming.
     /// </summary>
-    public async Task<LocalPostgresOptions> CreateBackupAsync(string name, LocalPostgresOptions source)
+    internal async Task<LocalPostgresOptions> CreateBackupAsync(string name, LocalPostgresOptions source)
     {
         var options = NewOptions(name);
         if (OtherBinaries is not null || IsForeign)
@@ -94,21 +94,21 @@ public sealed class PostgresLab : IAsyncDisposable
         return options;
     }
 
-    public LocalPostgresServer Open(LocalPostgresOptions options)
+    internal LocalPostgresServer Open(LocalPostgresOptions options)
     {
         var server = new LocalPostgresServer(options, TimeProvider.System, NullLogger<LocalPostgresServer>.Instance);
         _servers.Add(server);
         return server;
     }
 
-    public static async Task<string?> QueryAsync(LocalPostgresOptions options, string sql)
+    internal static async Task<string?> QueryAsync(LocalPostgresOptions options, string sql)
     {
         await using var connection = await ConnectAsync(options, "test");
         await using var command = new NpgsqlCommand(sql, connection);
         return Convert.ToString(await command.ExecuteScalarAsync(TestContext.Current.CancellationToken), CultureInfo.InvariantCulture);
     }
 
-    public static async Task<NpgsqlConnection> ConnectAsync(LocalPostgresOptions options, string application)
+    internal static async Task<NpgsqlConnection> ConnectAsync(LocalPostgresOptions options, string application)
     {
         var connection = new NpgsqlConnection(new NpgsqlConnectionStringBuilder
         {
@@ -124,7 +124,7 @@ public sealed class PostgresLab : IAsyncDisposable
     }
 
     /// <summary>Probes until the status is as wanted; fails with the last one when it is not in time.</summary>
-    public static async Task<PostgresStatus> ProbeUntilAsync(LocalPostgresServer server, Func<PostgresStatus, bool> isWanted)
+    internal static async Task<PostgresStatus> ProbeUntilAsync(LocalPostgresServer server, Func<PostgresStatus, bool> isWanted)
     {
         var began = TimeProvider.System.GetTimestamp();
         while (true)

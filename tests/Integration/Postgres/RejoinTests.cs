@@ -76,7 +76,7 @@ public sealed class RejoinTests : IAsyncDisposable
     [Trait("Run", "all")]
     [InlineData(ShutdownMode.Fast)]
     [InlineData(ShutdownMode.Immediate)]
-    public async Task A_standby_that_replayed_beyond_the_fork_is_rewound(ShutdownMode stop)
+    internal async Task A_standby_that_replayed_beyond_the_fork_is_rewound(ShutdownMode stop)
     {
         await _lab.StartAsync("", "pg01", "pg02", "pg03");
         await _lab.DivergeAsync("pg03");
@@ -94,7 +94,7 @@ public sealed class RejoinTests : IAsyncDisposable
     [Trait("Run", "all")]
     [InlineData(ShutdownMode.Fast)]
     [InlineData(ShutdownMode.Immediate)]
-    public async Task A_standby_that_only_received_beyond_the_fork_does_not_replay_it(ShutdownMode stop)
+    internal async Task A_standby_that_only_received_beyond_the_fork_does_not_replay_it(ShutdownMode stop)
     {
         await _lab.StartAsync("", "pg01", "pg02", "pg03");
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 100) AS id");

@@ -48,6 +48,6 @@ public sealed class TlsUpgradeTests(ReleasedAgent released) : IClassFixture<Rele
 
         protected override bool Tls => true;
 
-        protected override PlaygroundManager MakeManager() => new(null, TimeProvider.System, _ => new AgentLauncher(program), () => PlaygroundPrograms.Find());
+        private protected override PlaygroundManager MakeManager() => new(null, TimeProvider.System, _ => new AgentLauncher(program), () => PlaygroundPrograms.Find());
     }
 }

@@ -32,7 +32,7 @@ public sealed class CertificateRolesTests
     [InlineData("127.0.0.1", CallerRole.Reader)]
     [InlineData("localhost", CallerRole.Reader)]
     [InlineData("", CallerRole.Reader)]
-    public void A_role_goes_by_the_names_in_the_certificate(string name, CallerRole expected)
+    internal void A_role_goes_by_the_names_in_the_certificate(string name, CallerRole expected)
     {
         Assert.Equal(expected, CertificateRoles.Of(_config, ["somebody", name]));
         Assert.Equal(CallerRole.Member, CertificateRoles.Of(_config with { Tls = new TlsConfig { CaFile = "/ca" } }, [name]));

@@ -25,7 +25,7 @@ public sealed class DaemonOrderTests
     [InlineData(DaemonOrderKind.Rehearse, true)]
     [InlineData(DaemonOrderKind.Drain, true)]
     [InlineData(DaemonOrderKind.Stop, false)]
-    public void One_without_a_directory_hears_nothing_but_a_stop(DaemonOrderKind kind, bool refused) =>
+    internal void One_without_a_directory_hears_nothing_but_a_stop(DaemonOrderKind kind, bool refused) =>
         Assert.Equal(refused ? Reason.NotSupportedHere : null, DaemonOrderRule.Refusal(Daemon with { CanBeFollowed = false }, kind)?.Reason);
 
     [Theory]
@@ -33,7 +33,7 @@ public sealed class DaemonOrderTests
     [InlineData(DaemonOrderKind.Rehearse, false)]
     [InlineData(DaemonOrderKind.Drain, true)]
     [InlineData(DaemonOrderKind.Stop, true)]
-    public void One_that_systemd_would_start_again_is_stopped_there(DaemonOrderKind kind, bool refused)
+    internal void One_that_systemd_would_start_again_is_stopped_there(DaemonOrderKind kind, bool refused)
     {
         var refusal = DaemonOrderRule.Refusal(Daemon with { Unit = "pgcluster-supervise.service" }, kind);
         Assert.Equal(refused ? Reason.NotSupportedHere : null, refusal?.Reason);

@@ -50,7 +50,7 @@ public sealed class FailoverPlanTests
         Assert.All(steps.SkipWhile(s => !s.PointOfNoReturn), s => Assert.Empty(s.Undo));
     }
 
-    public static TheoryData<string, Func<ClusterView, ClusterView>, Reason, string> Refusals => new()
+    public static IEnumerable<ITheoryDataRow> Refusals => new TheoryData<string, Func<ClusterView, ClusterView>, Reason, string>
     {
         { "no quorum", v => v with { Store = v.Store with { HasQuorum = false } }, Reason.NoQuorum, "StoreQuorum" },
         { "lock held", v => v with { Lock = new StoreLockState("k", 1, new LockHolder("ann@db", "failover to pg03")) }, Reason.LockHeld, "ann@db for failover to pg03" },
@@ -69,7 +69,7 @@ public sealed class FailoverPlanTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    public void A_check_that_says_no_names_what_it_saw(string what, Func<ClusterView, ClusterView> change, Reason reason, string evidence)
+    internal void A_check_that_says_no_names_what_it_saw(string what, Func<ClusterView, ClusterView> change, Reason reason, string evidence)
     {
         var assessment = Assess(change(Sound()));
 
@@ -102,7 +102,7 @@ public sealed class FailoverPlanTests
         Assert.Contains(evidence, refusal.Message, StringComparison.Ordinal);
     }
 
-    public static TheoryData<Func<ClusterView, ClusterView>, string> Ineligible => new()
+    public static IEnumerable<ITheoryDataRow> Ineligible => new TheoryData<Func<ClusterView, ClusterView>, string>
     {
         { v => With(v, "pg02", n => n with { NoFailover = true }), "no_failover" },
         { v => With(v, "pg02", n => n with { Suspended = "suspended by ann@db: a new disk" }), "suspended by ann@db: a new disk" },
@@ -117,7 +117,7 @@ public sealed class FailoverPlanTests
 
     [Theory]
     [MemberData(nameof(Ineligible))]
-    public void A_node_that_may_not_take_over_says_why_and_another_does(Func<ClusterView, ClusterView> change, string why)
+    internal void A_node_that_may_not_take_over_says_why_and_another_does(Func<ClusterView, ClusterView> change, string why)
     {
         var plan = Assess(change(With(Sound(), "pg03", n => n with { SyncState = SyncState.Sync })));
 

@@ -49,7 +49,7 @@ public sealed class CheckupTests
             checks.Select(c => c.Name));
     }
 
-    public static TheoryData<string, CheckStatus, CheckupFacts> Faults => new()
+    public static IEnumerable<ITheoryDataRow> Faults => new TheoryData<string, CheckStatus, CheckupFacts>
     {
         { "StoreQuorum", CheckStatus.Failed, Sound with { View = View with { Store = new StoreHealth(false, 0, []) } } },
         { "StoreEndpoint", CheckStatus.Warning, Sound with { View = View with { Store = View.Store with { Endpoints = [new("http://a", false, false, "", "gone")] } } } },
@@ -108,7 +108,7 @@ public sealed class CheckupTests
 
     [Theory]
     [MemberData(nameof(Faults))]
-    public void What_is_wrong_is_said_with_evidence_and_remedy(string name, CheckStatus status, CheckupFacts facts)
+    internal void What_is_wrong_is_said_with_evidence_and_remedy(string name, CheckStatus status, CheckupFacts facts)
     {
         var checks = Checkup.Run(facts);
         var check = Assert.Single(checks, c => c.Name == name && c.Status != CheckStatus.Passed);

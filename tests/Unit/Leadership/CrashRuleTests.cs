@@ -17,7 +17,7 @@ public sealed class CrashRuleTests
     [InlineData(CrashPolicy.Failover, true, 0, true)]
     [InlineData(CrashPolicy.Failover, false, 0, true)]
     [InlineData(CrashPolicy.Restart, true, 1, false)]
-    public void Hands_over_or_restarts(CrashPolicy crash, bool synchronous, int standbys, bool expected)
+    internal void Hands_over_or_restarts(CrashPolicy crash, bool synchronous, int standbys, bool expected)
     {
         var config = Config() with { Failover = new FailoverConfig { PrimaryCrash = crash } };
         var last = new PostgresStatus

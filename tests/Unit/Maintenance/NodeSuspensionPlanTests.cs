@@ -38,7 +38,7 @@ public sealed class NodeSuspensionPlanTests
         Assert.NotEmpty(plan.Steps.Single(s => s.Name == "suspend").Undo);
     }
 
-    public static TheoryData<string, Func<ClusterView, ClusterView>, string, SynchronousMode, int, bool> Policies => new()
+    public static IEnumerable<ITheoryDataRow> Policies => new TheoryData<string, Func<ClusterView, ClusterView>, string, SynchronousMode, int, bool>
     {
         { "another is left", v => v, "pg03", SynchronousMode.Availability, 1, true },
         { "two are asked for", v => v, "pg03", SynchronousMode.Availability, 2, false },
@@ -58,7 +58,7 @@ public sealed class NodeSuspensionPlanTests
 
     [Theory]
     [MemberData(nameof(Policies))]
-    public void A_node_that_the_policy_needs_stays_unless_forced(string what, Func<ClusterView, ClusterView> change, string node, SynchronousMode mode, int standbys, bool may)
+    internal void A_node_that_the_policy_needs_stays_unless_forced(string what, Func<ClusterView, ClusterView> change, string node, SynchronousMode mode, int standbys, bool may)
     {
         var request = Request with { Node = node, Drain = node == "pg01" };
         var view = change(SampleView.Sound());
@@ -75,7 +75,7 @@ public sealed class NodeSuspensionPlanTests
         }
     }
 
-    public static TheoryData<string, Func<ClusterView, ClusterView>, NodeSuspensionRequest, Reason> Refusals => new()
+    public static IEnumerable<ITheoryDataRow> Refusals => new TheoryData<string, Func<ClusterView, ClusterView>, NodeSuspensionRequest, Reason>
     {
         { "unknown", v => v, Request with { Node = "pg09" }, Reason.NodeNotFound },
         { "no quorum", v => v with { Store = v.Store with { HasQuorum = false } }, Request, Reason.NoQuorum },
@@ -86,7 +86,7 @@ public sealed class NodeSuspensionPlanTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    public void A_check_that_says_no_has_its_reason(string what, Func<ClusterView, ClusterView> change, NodeSuspensionRequest request, Reason reason)
+    internal void A_check_that_says_no_has_its_reason(string what, Func<ClusterView, ClusterView> change, NodeSuspensionRequest request, Reason reason)
     {
         var plan = Assess(change(SampleView.Sound()), request, SynchronousMode.Availability);
 

@@ -39,7 +39,7 @@ public sealed class InitializePlanTests
         Assert.True(plan.Steps.Single(s => s.Name == "names").Number < plan.Steps.Single(s => s.PointOfNoReturn).Number, what);
     }
 
-    public static TheoryData<string, CheckStatus, InitializeFacts> Objections => new()
+    public static IEnumerable<ITheoryDataRow> Objections => new TheoryData<string, CheckStatus, InitializeFacts>
     {
         { "StoreQuorum", CheckStatus.Failed, Facts(Primary(), Standby()) with { Store = new StoreHealth(false, 0, []) } },
         { "NotInitialized", CheckStatus.Failed, Facts(Primary(), Standby()) with { Identity = new ClusterIdentity("7001", "demo", DateTimeOffset.UnixEpoch, "me") } },
@@ -74,7 +74,7 @@ public sealed class InitializePlanTests
 
     [Theory]
     [MemberData(nameof(Objections))]
-    public void What_speaks_against_it_is_named_with_a_remedy_and_keeps_it_from_running_when_it_failed(string name, CheckStatus status, InitializeFacts facts)
+    internal void What_speaks_against_it_is_named_with_a_remedy_and_keeps_it_from_running_when_it_failed(string name, CheckStatus status, InitializeFacts facts)
     {
         var plan = Plans.Of(facts, new InitializeRequest());
 

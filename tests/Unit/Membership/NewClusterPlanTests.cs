@@ -58,7 +58,7 @@ public sealed class NewClusterPlanTests
         Assert.Equal("lead", plan.Steps[^1].Name);
     }
 
-    public static TheoryData<string, CheckStatus, InitializeFacts> Objections => new()
+    public static IEnumerable<ITheoryDataRow> Objections => new TheoryData<string, CheckStatus, InitializeFacts>
     {
         { "StoreQuorum", CheckStatus.Failed, Facts(Empty(), Empty()) with { Store = new StoreHealth(false, 0, []) } },
         { "NotInitialized", CheckStatus.Failed, Facts(Empty(), Empty()) with { Identity = new ClusterIdentity("7001", "demo", DateTimeOffset.UnixEpoch, "me") } },
@@ -81,7 +81,7 @@ public sealed class NewClusterPlanTests
 
     [Theory]
     [MemberData(nameof(Objections))]
-    public void What_speaks_against_it_is_named_with_a_remedy_and_keeps_it_from_running_when_it_failed(string name, CheckStatus status, InitializeFacts facts)
+    internal void What_speaks_against_it_is_named_with_a_remedy_and_keeps_it_from_running_when_it_failed(string name, CheckStatus status, InitializeFacts facts)
     {
         var plan = Plans.Of(facts, Request);
 

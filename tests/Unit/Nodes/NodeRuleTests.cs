@@ -40,7 +40,7 @@ public sealed class NodeRuleTests
     [InlineData(NodeRole.Primary, NodeState.Crashed, "-", "pg01@2", "-", NodeAction.None)]
     [InlineData(NodeRole.Primary, NodeState.Starting, "-", "-", "-", NodeAction.None)]
     [InlineData(NodeRole.Unknown, NodeState.Unknown, "-", "-", "-", NodeAction.None)]
-    public void While_it_does_not_lead(NodeRole role, NodeState state, string leader, string last, string decision, NodeAction expected) =>
+    internal void While_it_does_not_lead(NodeRole role, NodeState state, string leader, string last, string decision, NodeAction expected) =>
         Assert.Equal(expected, NodeRule.Decide(Situation(role, state, leader, last, decision)));
 
     [Theory]
@@ -51,7 +51,7 @@ public sealed class NodeRuleTests
     [InlineData(NodeRole.Primary, NodeState.Running, "pg01", "Running:pg03>pg02@0", NodeAction.None)]
     [InlineData(NodeRole.Primary, NodeState.Crashed, "pg01", "-", NodeAction.Recover)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, "pg01", "-", NodeAction.ReleaseLeadership)]
-    public void While_it_leads(NodeRole role, NodeState state, string published, string decision, NodeAction expected) =>
+    internal void While_it_leads(NodeRole role, NodeState state, string published, string decision, NodeAction expected) =>
         Assert.Equal(expected, NodeRule.Decide(Situation(role, state, "pg01@2", "pg01@2", decision) with { HoldsLease = true, PublishedNode = Node(published) }));
 
     [Theory]
@@ -72,7 +72,7 @@ public sealed class NodeRuleTests
     [InlineData(NodeRole.Primary, NodeState.Stopped, "-", "pg01@2", "Running:pg03>pg02@0", NodeAction.LeadAgain)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, "-", "pg01@2", "Abandoned:pg01>pg02@0", NodeAction.LeadAgain)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, "-", "pg01@2", "Promoted:pg02>pg01@2", NodeAction.LeadAgain)]
-    public void When_the_agent_starts(NodeRole role, NodeState state, string leader, string last, string decision, NodeAction expected) =>
+    internal void When_the_agent_starts(NodeRole role, NodeState state, string leader, string last, string decision, NodeAction expected) =>
         Assert.Equal(expected, NodeRule.Decide(Situation(role, state, leader, last, decision) with { Starting = true }));
 
     [Fact]
@@ -128,7 +128,7 @@ public sealed class NodeRuleTests
     [InlineData(FailoverMode.Advice, false, NodeAction.Advise)]
     [InlineData(FailoverMode.Advice, true, NodeAction.None)]
     [InlineData(FailoverMode.Manual, false, NodeAction.None)]
-    public void Without_a_leader_the_mode_decides(FailoverMode mode, bool suspended, NodeAction expected) => Assert.Equal(
+    internal void Without_a_leader_the_mode_decides(FailoverMode mode, bool suspended, NodeAction expected) => Assert.Equal(
         expected, NodeRule.Decide(Situation(NodeRole.Standby, NodeState.Running, "-", "pg02@2", "-") with { Mode = mode, Suspended = suspended }));
 
     [Theory]
@@ -137,7 +137,7 @@ public sealed class NodeRuleTests
     [InlineData("pg02@2", FailoverMode.Automatic, false, NodeAction.Elect)]
     [InlineData("pg02@2", FailoverMode.Advice, true, NodeAction.Advise)]
     [InlineData("pg01@2", FailoverMode.Automatic, true, NodeAction.Elect)]
-    public void After_a_leader_that_may_still_run_nobody_but_itself_is_elected(string last, FailoverMode mode, bool unguarded, NodeAction expected)
+    internal void After_a_leader_that_may_still_run_nobody_but_itself_is_elected(string last, FailoverMode mode, bool unguarded, NodeAction expected)
     {
         var situation = Situation(NodeRole.Standby, NodeState.Running, "-", last, "-") with { Mode = mode };
 
@@ -153,7 +153,7 @@ public sealed class NodeRuleTests
     [InlineData(FailoverMode.Automatic, NodeAction.StepAside)]
     [InlineData(FailoverMode.Advice, NodeAction.Advise)]
     [InlineData(FailoverMode.Manual, NodeAction.None)]
-    public void For_a_leader_that_is_not_well_the_mode_decides(FailoverMode mode, NodeAction expected) => Assert.Equal(
+    internal void For_a_leader_that_is_not_well_the_mode_decides(FailoverMode mode, NodeAction expected) => Assert.Equal(
         expected,
         NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "pg01@2", "pg01@2", "-") with { HoldsLease = true, PublishedNode = "pg01", AnotherIsBetter = true, Mode = mode }));
 
@@ -230,7 +230,7 @@ public sealed class NodeRuleTests
     [InlineData(NodeRole.Primary, NodeState.Running, true, NodeAction.Lead)]
     [InlineData(NodeRole.Primary, NodeState.Stopped, true, NodeAction.LeadAgain)]
     [InlineData(NodeRole.Standby, NodeState.Stopped, true, NodeAction.Start)]
-    public void Before_the_cluster_is_initialised_nothing_is_done_unless_the_agents_may_begin(NodeRole role, NodeState state, bool mayBegin, NodeAction expected)
+    internal void Before_the_cluster_is_initialised_nothing_is_done_unless_the_agents_may_begin(NodeRole role, NodeState state, bool mayBegin, NodeAction expected)
     {
         var situation = Situation(role, state, "-", "-", "-") with { Starting = true, MayBegin = mayBegin };
 

@@ -257,7 +257,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     [Theory]
     [InlineData(ServerAnswer.Writes, 7)]
     [InlineData(ServerAnswer.Refused, 0)]
-    public async Task Another_node_s_promotion_is_over_when_Pacemaker_and_its_server_say_so_and_the_key_names_it(ServerAnswer answer, int timeline)
+    internal async Task Another_node_s_promotion_is_over_when_Pacemaker_and_its_server_say_so_and_the_key_names_it(ServerAnswer answer, int timeline)
     {
         var held = Put("/master/lock", "");
         Put("/master", "10.0.0.2");

@@ -8,7 +8,7 @@ namespace PgCluster.Tests.Unit.Pacemaker;
 
 public sealed class PacemakerCheckupTests
 {
-    public static TheoryData<string, Func<ClusterView, ClusterView>, CheckStatus, string, string> Faults => new()
+    public static IEnumerable<ITheoryDataRow> Faults => new TheoryData<string, Func<ClusterView, ClusterView>, CheckStatus, string, string>
     {
         { "NoMoveLeft", v => v.Seen(p => p with { Moves = ["cli-prefer-msPostgresql"] }), CheckStatus.Failed, "cli-prefer-msPostgresql", "--resource msPostgresql" },
         { "OtherMoveLeft", v => v.Seen(p => p with { OtherMoves = [new CibConstraint("cli-prefer-vip", "vip")] }), CheckStatus.Warning, "cli-prefer-vip", "--resource vip" },
@@ -19,7 +19,7 @@ public sealed class PacemakerCheckupTests
 
     [Theory]
     [MemberData(nameof(Faults))]
-    public void What_is_wrong_is_said_with_what_helps(string name, Func<ClusterView, ClusterView> change, CheckStatus status, string evidence, string remedy)
+    internal void What_is_wrong_is_said_with_what_helps(string name, Func<ClusterView, ClusterView> change, CheckStatus status, string evidence, string remedy)
     {
         Assert.DoesNotContain(Run(SamplePacemaker.Sound()), c => c.Name == name && c.Status != CheckStatus.Passed);
 

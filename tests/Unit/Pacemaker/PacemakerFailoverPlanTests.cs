@@ -39,7 +39,7 @@ public sealed class PacemakerFailoverPlanTests
         Assert.Equal(Reason.NodeNotFound, Assess(SamplePacemaker.Sound(), new FailoverRequest { Target = "pg09" }).Refusal!.Reason);
     }
 
-    public static TheoryData<string, Func<ClusterView, ClusterView>, Reason, string> Refusals => new()
+    public static IEnumerable<ITheoryDataRow> Refusals => new TheoryData<string, Func<ClusterView, ClusterView>, Reason, string>
     {
         { "no Pacemaker", v => v.Seen(p => p with { Error = "cibadmin failed" }), Reason.PacemakerUnavailable, "pg01: cibadmin failed" },
         { "maintenance", v => v.Seen(p => p with { InMaintenance = true }), Reason.PreflightFailed, "maintenance mode" },
@@ -64,7 +64,7 @@ public sealed class PacemakerFailoverPlanTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    public void What_stands_in_the_way_is_said_and_nothing_is_planned(string what, Func<ClusterView, ClusterView> change, Reason reason, string evidence)
+    internal void What_stands_in_the_way_is_said_and_nothing_is_planned(string what, Func<ClusterView, ClusterView> change, Reason reason, string evidence)
     {
         var assessment = Assess(change(SamplePacemaker.Sound()));
 

@@ -8,7 +8,7 @@ namespace PgCluster.Tests.Unit.Pacemaker;
 /// <summary>What a repair needs of Pacemaker, which stops the server and starts it again.</summary>
 public sealed class PacemakerRepairTests
 {
-    public static TheoryData<string, Func<ClusterView, ClusterView>, string, string> Refusals => new()
+    public static IEnumerable<ITheoryDataRow> Refusals => new TheoryData<string, Func<ClusterView, ClusterView>, string, string>
     {
         { "maintenance", v => v.Seen(p => p with { InMaintenance = true }), "neither stop nor start", "Resume-PgCluster" },
         { "out of service", v => v.With("pg03", n => n with { Suspended = "ann@db, patching" }), "ann@db, patching", "Resume-PgClusterNode pg03" },
@@ -17,7 +17,7 @@ public sealed class PacemakerRepairTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    public void Where_Pacemaker_would_not_do_its_part_no_repair_begins(string what, Func<ClusterView, ClusterView> change, string evidence, string remedy)
+    internal void Where_Pacemaker_would_not_do_its_part_no_repair_begins(string what, Func<ClusterView, ClusterView> change, string evidence, string remedy)
     {
         foreach (var method in new[] { RepairMethod.Auto, RepairMethod.Follow, RepairMethod.Clone })
         {

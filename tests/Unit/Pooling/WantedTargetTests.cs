@@ -16,7 +16,7 @@ public sealed class WantedTargetTests
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    public static TheoryData<string?, string?, WantedTarget> Wanted => new()
+    public static IEnumerable<ITheoryDataRow> Wanted => new TheoryData<string?, string?, WantedTarget>
     {
         { "10.0.0.1", null, new(9, Primary) },
         { "10.0.0.1", Pending.ToJson(), new(9, Primary, Pending) },
@@ -31,7 +31,7 @@ public sealed class WantedTargetTests
 
     [Theory]
     [MemberData(nameof(Wanted))]
-    public void The_active_redirect_outranks_the_primary(string? primary, string? redirect, WantedTarget expected) =>
+    internal void The_active_redirect_outranks_the_primary(string? primary, string? redirect, WantedTarget expected) =>
         Assert.Equal(expected, WantedTarget.Decide(new KeyedValue(Key, primary, 5), new KeyedValue(StoreKeys.Redirect, redirect, 9)));
 
     [Fact]

@@ -14,7 +14,7 @@ public sealed class ReadinessRuleTests
 {
     private static ClusterView Sound => SampleView.Sound();
 
-    public static TheoryData<string, ClusterView, string, string> Lacks => new()
+    public static IEnumerable<ITheoryDataRow> Lacks => new TheoryData<string, ClusterView, string, string>
     {
         { "nothing, as the primary", Sound, "pg01", "" },
         { "nothing, as a standby", Sound, "pg02", "" },
@@ -36,7 +36,7 @@ public sealed class ReadinessRuleTests
 
     [Theory]
     [MemberData(nameof(Lacks))]
-    public void A_node_lacks(string what, ClusterView view, string node, string expected)
+    internal void A_node_lacks(string what, ClusterView view, string node, string expected)
     {
         var look = new ReadinessSnapshot(ClusterManager.Native, view, Healthy("pg01", "pg02", "pg03"));
 

@@ -21,7 +21,7 @@ public sealed class RejoinRuleTests
 
     private static readonly RejoinOptions All = new();
 
-    public static TheoryData<string, RejoinNode, RejoinOptions, RejoinMethod, long?> Cases { get; } = new()
+    public static IEnumerable<ITheoryDataRow> Cases { get; } = new TheoryData<string, RejoinNode, RejoinOptions, RejoinMethod, long?>
     {
         { "ancestor, ends before the fork", Node, All, RejoinMethod.Follow, 0 },
         { "ancestor, ends at the fork", Node with { WalEnd = Lsn.Parse("0/500") }, All, RejoinMethod.Follow, 0 },
@@ -77,7 +77,7 @@ public sealed class RejoinRuleTests
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public void Table(string name, RejoinNode node, RejoinOptions options, RejoinMethod method, long? discarded)
+    internal void Table(string name, RejoinNode node, RejoinOptions options, RejoinMethod method, long? discarded)
     {
         var plan = RejoinRule.Decide(new RejoinSituation(node, Upstream), options);
         Assert.True((method, discarded) == (plan.Method, plan.DiscardedBytes), $"{name}: {plan}");

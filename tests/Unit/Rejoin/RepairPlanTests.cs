@@ -20,7 +20,7 @@ public sealed class RepairPlanTests
         },
         new RejoinUpstream("pg01", "1", new TimelineHistory(5, [new TimelineSwitch(4, Lsn.Parse("0/500"))]), Lsn.Parse("0/900")));
 
-    public static TheoryData<string, Func<ClusterView, ClusterView>, string, RepairMethod, Reason?, string> Early => new()
+    public static IEnumerable<ITheoryDataRow> Early => new TheoryData<string, Func<ClusterView, ClusterView>, string, RepairMethod, Reason?, string>
     {
         { "needs a look", v => v.Down("pg03"), "pg03", RepairMethod.Auto, null, "" },
         { "clone of one that streams", v => v, "pg03", RepairMethod.Clone, null, "" },
@@ -38,7 +38,7 @@ public sealed class RepairPlanTests
 
     [Theory]
     [MemberData(nameof(Early))]
-    public void The_agent_is_asked_only_about_a_node_that_may_be_repaired(
+    internal void The_agent_is_asked_only_about_a_node_that_may_be_repaired(
         string what, Func<ClusterView, ClusterView> change, string node, RepairMethod method, Reason? reason, string evidence)
     {
         var plan = RepairChecks.BeforeInspection(change(SampleView.Sound()), Request with { Node = node, Method = method });
@@ -126,7 +126,7 @@ public sealed class RepairPlanTests
     [InlineData(RejoinMethod.Follow, 0L, RejoinMethod.Rewind, 1L, "a Rewind by now")]
     [InlineData(RejoinMethod.Rewind, 1L, RejoinMethod.Clone, 1L, "a Clone by now")]
     [InlineData(RejoinMethod.Clone, 1L, RejoinMethod.Impossible, 1L, "because")]
-    public void An_agent_does_no_more_than_was_ordered(RejoinMethod planned, long? most, RejoinMethod now, long? bytes, string? against)
+    internal void An_agent_does_no_more_than_was_ordered(RejoinMethod planned, long? most, RejoinMethod now, long? bytes, string? against)
     {
         var said = new RejoinOrder(RepairMethod.Auto, planned, most, false).Against(new RejoinPlan(now, "because", DiscardedBytes: bytes));
 

@@ -82,7 +82,7 @@ public sealed class RestartPlanTests
         Assert.Equal(["PendingKnown"], plan.Checks.Where(c => c.Status == CheckStatus.Warning).Select(c => c.Name));
     }
 
-    public static TheoryData<string, Func<ClusterView, ClusterView>, string[]?, Reason, string> Refusals => new()
+    public static IEnumerable<ITheoryDataRow> Refusals => new TheoryData<string, Func<ClusterView, ClusterView>, string[]?, Reason, string>
     {
         { "unknown", v => v, ["pg09"], Reason.NodeNotFound, "pg09" },
         { "silent", v => v.Silent("pg03"), ["pg03"], Reason.AgentUnreachable, "connection refused" },
@@ -101,7 +101,7 @@ public sealed class RestartPlanTests
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    public void A_check_that_says_no_names_what_it_saw(string what, Func<ClusterView, ClusterView> change, string[]? nodes, Reason reason, string evidence)
+    internal void A_check_that_says_no_names_what_it_saw(string what, Func<ClusterView, ClusterView> change, string[]? nodes, Reason reason, string evidence)
     {
         var plan = Assess(change(SampleView.Sound()), new RestartRequest { Nodes = nodes });
 

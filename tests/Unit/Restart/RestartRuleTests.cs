@@ -5,7 +5,7 @@ namespace PgCluster.Tests.Unit.Restart;
 
 public sealed class RestartRuleTests
 {
-    public static TheoryData<string, RestartNode[], string[], string[]?> Cases => new()
+    public static IEnumerable<ITheoryDataRow> Cases => new TheoryData<string, RestartNode[], string[], string[]?>
     {
         { "nothing pending: asynchronous, synchronous, primary", [Primary(), Standby("pg02", sync: true), Standby("pg03")], ["pg01", "pg02", "pg03"], ["pg03", "pg02", "pg01"] },
         { "some only", [Primary(), Standby("pg02"), Standby("pg03")], ["pg03"], ["pg03"] },
@@ -27,7 +27,7 @@ public sealed class RestartRuleTests
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public void No_standby_ever_has_less_than_its_primary(string what, RestartNode[] nodes, string[] chosen, string[]? order)
+    internal void No_standby_ever_has_less_than_its_primary(string what, RestartNode[] nodes, string[] chosen, string[]? order)
     {
         var sequence = RestartRule.Decide(nodes, chosen);
 

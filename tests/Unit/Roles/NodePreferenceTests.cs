@@ -7,7 +7,7 @@ public sealed class NodePreferenceTests
     private static readonly RankingKey Plain = new("pg05", "a", 0);
 
     // Every row: the first goes before the second whatever all later criteria say, and with the reason given.
-    public static TheoryData<string, RankingKey, RankingKey, string> InPlace => new()
+    public static IEnumerable<ITheoryDataRow> InPlace => new TheoryData<string, RankingKey, RankingKey, string>
     {
         { "timeline", Plain with { Timeline = 2 }, Better with { Timeline = 1 }, "more WAL" },
         { "received", Plain with { Received = new Lsn(2) }, Better with { Received = new Lsn(1) }, "more WAL" },
@@ -25,7 +25,7 @@ public sealed class NodePreferenceTests
 
     [Theory]
     [MemberData(nameof(InPlace))]
-    public void One_criterion_decides_before_the_next(string what, RankingKey first, RankingKey second, string why)
+    internal void One_criterion_decides_before_the_next(string what, RankingKey first, RankingKey second, string why)
     {
         var preference = NodePreference.InPlaceOf("a");
 

@@ -25,7 +25,7 @@ public sealed class RedirectDeciderTests
     [InlineData("use_next_db@other", 25, RedirectAction.Withdraw)]
     [InlineData("in_progress@other", 25, RedirectAction.Withdraw)]
     [InlineData("use_next_db@none", 25, RedirectAction.Withdraw)]
-    public void A_pending_redirect_follows_the_pointer(string pointer, int unattended, RedirectAction expected) =>
+    internal void A_pending_redirect_follows_the_pointer(string pointer, int unattended, RedirectAction expected) =>
         Assert.Equal(expected, Decide(RedirectState.Pending, pointer, unattended));
 
     [Theory]

@@ -15,7 +15,7 @@ public sealed class SynchronousPolicyProperties
     [InlineData(SynchronousMode.Availability, SynchronousMethod.First)]
     [InlineData(SynchronousMode.Protection, SynchronousMethod.Any)]
     [InlineData(SynchronousMode.Protection, SynchronousMethod.First)]
-    public void No_election_loses_an_acknowledged_commit(SynchronousMode mode, SynchronousMethod method)
+    internal void No_election_loses_an_acknowledged_commit(SynchronousMode mode, SynchronousMethod method)
     {
         var (elections, changes) = (0, 0);
         var runs = Gen.Choose(3, 5).SelectMany(nodes => Gen.Choose(1, Math.Min(2, nodes - 2)).SelectMany(count => Gen.Choose(1, 3).SelectMany(domains => Gen.Choose(count, nodes - 1).SelectMany(places =>

@@ -15,7 +15,7 @@ public sealed class RandomWalkTests(ITestOutputHelper output)
     [InlineData(3, SynchronousMode.Availability, SynchronousMethod.Any, 1, 6001)]
     [InlineData(3, SynchronousMode.Protection, SynchronousMethod.First, 1, 7001)]
     [InlineData(4, SynchronousMode.Protection, SynchronousMethod.Any, 2, 8001)]
-    public void Random_walks_stay_sound(int nodes, SynchronousMode mode, SynchronousMethod method, int standbys, int seed) =>
+    internal void Random_walks_stay_sound(int nodes, SynchronousMode mode, SynchronousMethod method, int standbys, int seed) =>
         output.Sound(Walk(nodes, mode, method, standbys, seed, 150));
 
     [Theory(Explicit = true)]
@@ -27,7 +27,7 @@ public sealed class RandomWalkTests(ITestOutputHelper output)
     [InlineData(3, SynchronousMode.Availability, SynchronousMethod.Any, 1)]
     [InlineData(3, SynchronousMode.Protection, SynchronousMethod.First, 1)]
     [InlineData(4, SynchronousMode.Protection, SynchronousMethod.Any, 2)]
-    public void Many_random_walks_stay_sound(int nodes, SynchronousMode mode, SynchronousMethod method, int standbys) =>
+    internal void Many_random_walks_stay_sound(int nodes, SynchronousMode mode, SynchronousMethod method, int standbys) =>
         output.Sound(Walk(nodes, mode, method, standbys, 10_000, 50_000));
 
     private static SearchResult Walk(int nodes, SynchronousMode mode, SynchronousMethod method, int standbys, int seed, int count) => RandomWalks.Of(
