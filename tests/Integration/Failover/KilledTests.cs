@@ -52,6 +52,41 @@ public sealed class KilledTests(ClusterLab lab)
 
     [Fact]
     [Trait("Run", "all")]
+    public async Task A_command_that_is_asked_to_stop_waits_for_its_undo()
+    {
+        await lab.WaitUntilSoundAsync();
+        var proxy = lab.Process("proxy-app");
+        using var client = lab.StartCommandLine(["failover", "--yes", "--json"]);
+        await UntilAsync("lock");
+        proxy.Signal(UnixSignal.Stop);
+        try
+        {
+            await UntilAsync("pause");
+            ProcessIdentity.Find(client.Id)!.Value.Signal(UnixSignal.Terminate);
+
+            // Longer than the command-line parser would give it.
+            await Task.Delay(TimeSpan.FromSeconds(3), Token);
+        }
+        finally
+        {
+            proxy.Signal(UnixSignal.Continue);
+        }
+
+        Assert.Contains("RolledBack", await client.StandardOutput.ReadToEndAsync(Token), StringComparison.Ordinal);
+        await client.WaitForExitAsync(Token);
+        Assert.Equal(130, client.ExitCode);
+        await lab.WaitUntilSoundAsync();
+
+        async Task UntilAsync(string step)
+        {
+            while (await client.StandardError.ReadLineAsync(Token) is { } line && line != $"step {step} Run")
+            {
+            }
+        }
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
     public async Task An_agent_killed_while_it_holds_a_pause_resumes_when_it_is_started_again()
     {
         await lab.WaitUntilSoundAsync();
