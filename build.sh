@@ -182,6 +182,22 @@ need_servers() {
     [ "$task" != test ] || install_pacemaker $(missing_for_pacemaker)
 }
 
+# Only the tests that look at reports, the live view and the alert rules want these, and the quick run has none of them.
+need_viewers() {
+    local program packages=() unpacked=artifacts/tools/prometheus
+    for program in chromium tmux pngquant; do
+        have "$program" || packages+=("$program")
+    done
+    have chromium || packages+=(fonts-dejavu-core fonts-liberation)
+    install_optional 'the tests in a browser and a terminal' "${packages[@]}"
+
+    # Unpacked and not installed: Debian 12 has promtool only in the package of the server, which would start.
+    if ! have promtool && [ ! -x $unpacked/usr/bin/promtool ]; then
+        (mkdir -p $unpacked && cd $unpacked && { apt-get download promtool || apt-get download prometheus; } && dpkg-deb -x ./*.deb .) >/dev/null 2>&1 ||
+            say 'build.sh: promtool could not be fetched; the tests of the alert rules will not run'
+    fi
+}
+
 # --- PowerShell ------------------------------------------------------------------------------------------------------------------------
 
 pwsh_is_new_enough() {
@@ -236,6 +252,7 @@ case $task in
     test | demo)
         need_dotnet
         need_servers
+        case "$*" in 'test --all' | 'test --for'*' '[Pp]ictures*) need_viewers ;; esac
         # shellcheck disable=SC2046 # one word a package
         install_optional 'the native agent' $(missing_for_native)
         if found=$(find_pwsh); then

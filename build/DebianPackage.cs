@@ -42,6 +42,8 @@ sealed class DebianPackage(Repository repository, TextWriter log)
             Compress(await File.ReadAllTextAsync(repository.Path("packaging", "man", "pgcluster.1"), cancellationToken), root, "usr/share/man/man1/pgcluster.1.gz");
             Compress(await File.ReadAllTextAsync(repository.Path("CHANGELOG.md"), cancellationToken), root, "usr/share/doc/pgcluster/changelog.gz");
             Copy(repository.Path("packaging", "debian", "copyright"), root, "usr/share/doc/pgcluster/copyright", Files.Readable);
+            Copy(repository.Path("packaging", "monitoring", "alerts.yml"), root, "usr/share/pgcluster/alerts.yml", Files.Readable);
+            Copy(repository.Path("packaging", "monitoring", "dashboard.json"), root, "usr/share/pgcluster/dashboard.json", Files.Readable);
             Copy(repository.Path("module", "THIRD-PARTY-NOTICES.txt"), root, "usr/share/doc/pgcluster/THIRD-PARTY-NOTICES.txt", Files.Readable);
             Copy(repository.Path("packaging", "debian", "lintian-overrides"), root, "usr/share/lintian/overrides/pgcluster", Files.Readable);
 

@@ -26,6 +26,7 @@ var root = new RootCommand("High availability for PostgreSQL that can be scripte
     PoolersCommand.Create(),
     DaemonsCommand.Create(),
     WatchCommand.Create(),
+    TopCommand.Create(),
     CheckCommand.Create(),
     FailoverCommand.Create(),
     ElectionCommand.Create(),

@@ -38,6 +38,9 @@ public sealed record OperationPlan
 
     /// <summary>Sessions that would keep a pooler from pausing.</summary>
     public IReadOnlyList<PauseBlocker> Blockers { get; init => field = Indexable.Of(value); } = [];
+
+    /// <summary>The nodes as the plan of a failover found them.</summary>
+    internal IReadOnlyList<ClusterNode>? Nodes { get; init; }
 }
 
 /// <summary>One step of a plan.</summary>

@@ -62,6 +62,9 @@ public sealed record OperationReport
 
     /// <summary>Reason of <see cref="Error"/>; null when nothing went wrong.</summary>
     public Reason? ErrorReason { get; init; }
+
+    /// <summary>Known only to the process that ran it: the history does not keep it.</summary>
+    internal OperationPlan? Plan { get; init; }
 }
 
 /// <summary>How an operation ended.</summary>

@@ -40,6 +40,8 @@ public sealed record WriteGapReport
 
     /// <summary>The errors by what they said, in the order in which they came first; those beyond the first twenty as one.</summary>
     public IReadOnlyList<WriteError> Errors { get; init => field = Indexable.Of(value); } = [];
+
+    internal CommitSeries? Series { get; init; }
 }
 
 /// <summary>What clients were told, and how often.</summary>

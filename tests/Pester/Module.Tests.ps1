@@ -10,6 +10,7 @@ BeforeDiscovery {
         'Complete-PgSwitchover' = 'Confirm', 'Limit', 'SourceUri', 'TargetUri', 'WhatIf'
         'Connect-PgCluster'     = 'ConfigFile', 'Option', 'TlsCaFile', 'TlsCertFile', 'TlsKeyFile'
         'Disconnect-PgCluster'  = , 'Connection'
+        'Export-PgClusterReport' = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'InputObject', 'Month', 'Path', 'WhatIf'
         'Get-PgCluster'         = 'ConfigFile', 'Connection'
         'Get-PgClusterHistory'  = 'ConfigFile', 'Connection', 'First', 'Id', 'Last'
         'Get-PgClusterNode'     = 'ConfigFile', 'Connection', 'Name'
@@ -42,6 +43,7 @@ BeforeDiscovery {
         'Resume-PgClusterNode'  = 'ConfigFile', 'Confirm', 'Connection', 'Name', 'WhatIf'
         'Resume-PgPooler'       = 'ConfigFile', 'Confirm', 'Connection', 'LeaseId', 'Name', 'PassThru', 'TimeoutSec', 'WhatIf'
         'Set-PgClusterNode'     = 'ConfigFile', 'Confirm', 'Connection', 'FailureDomain', 'Name', 'NoFailover', 'Reason', 'Weight', 'WhatIf'
+        'Show-PgCluster'        = 'ConfigFile', 'Connection', 'Interval', 'Once'
         'Start-PgSwitchover'    = 'ConfigFile', 'Confirm', 'Connection', 'Limit', 'Reason', 'Rollback', 'SourceUri', 'TargetUri', 'Wait', 'WhatIf'
         'Stop-PgDaemon'         = 'ConfigFile', 'Confirm', 'Connection', 'Drain', 'DrainTimeoutSec', 'Name', 'TimeoutSec', 'WhatIf'
         'Stop-PgSwitchover'     = 'Confirm', 'Limit', 'Reason', 'SourceUri', 'TargetUri', 'WhatIf'
@@ -289,6 +291,7 @@ Describe 'The views' {
         $text | Should -Match 'StepTimeout: it did not stop'
         $text | Should -Match 'by me@here: a try'
         $text | Should -Match 'undo pause'
+        $text | Should -Match '(?m)^stop [ ░]*█+[ ░]*500 ms FAILED'
         $text | Should -Match '(?m)^stop\s+30\.0\s+500\.0\s+pg01\s+NO'
     }
 

@@ -87,6 +87,13 @@ Describe 'A cluster that is checked' -Tag Cluster {
     }
 }
 
+Describe 'A cluster that is drawn' -Tag Cluster {
+    It 'is a tree, in plain text and in the report of a check' {
+        Wait-Until { (Show-PgCluster | Out-String) -match '(?m)^● pg0\d +primary .*\n├─ ● pg0\d .* lag ' } 'a standby under the primary'
+        Export-PgClusterReport TestDrive:/check.html | Get-Content -Raw | Should -Match "(?s)Check of $name.*OnePrimary.*└─"
+    }
+}
+
 Describe 'A cluster that is watched' -Tag Cluster {
     It 'tells what a failover and a suspension do, and ends at once' {
         Wait-Until { Test-PgFailover } 'a failover to be possible'

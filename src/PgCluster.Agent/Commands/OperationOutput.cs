@@ -49,6 +49,10 @@ internal static class OperationOutput
             s.Name, s.Phase.ToString(), Milliseconds(s.StartedSeconds), Milliseconds(s.ElapsedSeconds), s.Node, (s.Succeeded ? "" : "FAILED: ") + s.Detail,
         ]));
         Console.Out.WriteLine();
+        if (!Console.IsOutputRedirected && new OperationTimeline(report).ToBars(Console.WindowWidth) is { Length: > 0 } bars)
+        {
+            Console.Out.WriteLine(bars + "\n");
+        }
     }
 
     public static void ShowError(OperationReport report)

@@ -80,6 +80,7 @@ public abstract class Operation(TimeProvider time, TimeSpan undoBudget, string w
         var resumed = result.Steps.FirstOrDefault(s => s is { Name: "resume" } or { Name: "pause", Phase: StepPhase.Undo });
         return new OperationReport
         {
+            Plan = Plan,
             Id = Plan.Id,
             Kind = Plan.Kind,
             Cluster = Plan.Cluster,

@@ -37,7 +37,7 @@ public static class FailoverChecks
             .. PoolersInUse(view).Select(p => Pooler(view, p, from, forced, request)),
             .. Proxies(view, forced, request),
         ];
-        return view.Judged("failover", checks) with { From = from?.Name, To = target, Forced = forced, Candidates = candidates, Blockers = view.Blockers };
+        return view.Judged("failover", checks) with { From = from?.Name, To = target, Forced = forced, Candidates = candidates, Blockers = view.Blockers, Nodes = [.. view.Nodes.Select(n => n.Node)] };
     }
 
     private static IEnumerable<PreflightCheck> PlannedChecks(

@@ -27,6 +27,7 @@ public sealed class WriteLedger
     private long _reconnects;
     private bool _measuring;
     private double _seconds;
+    private CommitSeries? _series;
     private Verification? _verification;
 
     /// <summary>Opens the account.</summary>
@@ -45,6 +46,7 @@ public sealed class WriteLedger
         lock (_gate)
         {
             _began = _lastAcknowledged = _time.GetTimestamp();
+            _series = new CommitSeries(_time.GetUtcNow());
             _measuring = true;
         }
     }
@@ -78,6 +80,7 @@ public sealed class WriteLedger
             _longestGap = Math.Max(_longestGap, now - _lastAcknowledged);
             _longestCommit = Math.Max(_longestCommit, now - Math.Max(own.SentAt, _began));
             _lastAcknowledged = now;
+            _series?.Add(_time.GetElapsedTime(_began, now).TotalSeconds);
             own.EndWait(now);
         }
     }
@@ -185,6 +188,7 @@ public sealed class WriteLedger
                 DoubledCommits = verification.Doubled,
                 AmbiguousCommits = ambiguous,
                 DurationSeconds = _seconds,
+                Series = _series,
                 Errors =
                 [
                     .. _texts.OrderBy(t => t.Value.First).Select(t => new WriteError(

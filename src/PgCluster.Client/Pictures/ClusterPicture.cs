@@ -1,0 +1,66 @@
+using static System.FormattableString;
+
+namespace PgCluster.Client.Pictures;
+
+/// <summary>A cluster at one moment: a headline, what is wrong, the tree and who is next in line.</summary>
+internal sealed record ClusterPicture(ClusterSummary? Summary, IReadOnlyList<ClusterNode> Nodes, IReadOnlyList<PoolerInfo> Poolers, ElectionOutlook? Election)
+{
+    /// <summary>Leaves out what cannot be had: the picture is wanted most while etcd is away. Under Pacemaker there is never an election.</summary>
+    public static async Task<ClusterPicture> TakeAsync(ClusterConnection cluster, CancellationToken cancellationToken)
+    {
+        var summary = OrNullAsync(cluster.GetClusterAsync(cancellationToken));
+        var nodes = cluster.GetNodesAsync(cancellationToken);
+        var poolers = OrNullAsync(cluster.GetPoolersAsync(cancellationToken));
+        var election = OrNullAsync(cluster.RehearseElectionAsync(cancellationToken));
+        await Task.WhenAll(summary, nodes, poolers, election).ConfigureAwait(false);
+        return new(summary.Result, nodes.Result, poolers.Result ?? [], election.Result);
+    }
+
+    public List<Line> Draw(string name, Func<ClusterNode, string>? trend = null)
+    {
+        var primaries = Nodes.Where(TopologyTree.Writes).Select(n => n.Name).ToList();
+        var running = Nodes.Count(n => n.State == NodeState.Running);
+        var hasQuorum = Summary is { Quorum: true };
+        var headline = Line.Of(name, Tone.Strong)
+            .Note(primaries switch { [] => "NO PRIMARY", [var one] => $"primary {one}", _ => "SPLIT BRAIN" }, primaries.Count == 1 ? Tone.Good : Tone.Bad)
+            .Note($"nodes {running}/{Nodes.Count}", running == Nodes.Count ? Tone.Plain : Tone.Warn)
+            .Note(hasQuorum ? "etcd has quorum" : "NO QUORUM in etcd", hasQuorum ? Tone.Plain : Tone.Bad);
+        List<Line> lines = [headline];
+        if (Summary?.Suspension is { } suspension)
+        {
+            headline.Note("failover SUSPENDED", Tone.Warn);
+            lines.Add(Line.Of(Invariant($"suspended until {suspension.Until:u} by {suspension.Owner}: {suspension.Why}"), Tone.Warn));
+        }
+        else if (Summary is { Quorum: true })
+        {
+            headline.Note(Summary.Manager == "pacemaker" ? "failover by Pacemaker" : Summary.Automatic ? "failover automatic" : "failover by hand")
+                .Note(Election?.Winner is { } next ? $"next {next}" : null);
+        }
+
+        if (Summary?.LockHolder is { } holder)
+        {
+            lines.Add(Line.Of($"locked by {holder}", Tone.Warn));
+        }
+
+        lines.AddRange([new(), .. TopologyTree.Draw(Nodes, Poolers, Election?.Winner, trend)]);
+        if (Election is { Suspended: false } and ({ Winner: null } or { Vouched: false }))
+        {
+            lines.AddRange(new Line(), Line.Of(Election.Winner is { } winner ? $"{winner} may lack the latest commits" : $"nobody is next in line: {Election.Evidence}", Tone.Warn));
+        }
+
+        return lines;
+    }
+
+    private static async Task<T?> OrNullAsync<T>(Task<T> asking)
+        where T : class
+    {
+        try
+        {
+            return await asking.ConfigureAwait(false);
+        }
+        catch (PgClusterException)
+        {
+            return null;
+        }
+    }
+}

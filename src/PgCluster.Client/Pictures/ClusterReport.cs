@@ -1,0 +1,106 @@
+using PgCluster.Engine.Operations;
+using static System.FormattableString;
+using static PgCluster.Client.Pictures.Html;
+
+namespace PgCluster.Client.Pictures;
+
+/// <summary>Gathers operations, checks and months, and makes one HTML page of them that needs neither scripts nor a network.</summary>
+public sealed class ClusterReport
+{
+    private readonly TimeProvider _time = TimeProvider.System;
+    private readonly List<(OperationReport Report, IReadOnlyList<ClusterNode>? After)> _operations = [];
+    private readonly List<WriteGapReport> _writes = [];
+    private readonly List<PreflightCheck> _checks = [];
+    private readonly List<Article> _clusters = [];
+
+    /// <summary>Adds what writers saw to the operation that ran under them.</summary>
+    public void Add(WriteGapReport writes) => _writes.Add(writes);
+
+    /// <summary>Adds a check that was made elsewhere.</summary>
+    public void Add(PreflightCheck check) => _checks.Add(check);
+
+    /// <summary>Adds an operation. Several of one cluster become its history.</summary>
+    /// <param name="report">The operation.</param>
+    /// <param name="cluster">Is asked for the topology after a failover that this process ran; null to go without.</param>
+    /// <param name="cancellationToken">Ends the call.</param>
+    public async Task AddAsync(OperationReport report, ClusterConnection? cluster, CancellationToken cancellationToken)
+    {
+        var nodes = report.Plan?.Nodes is not null && cluster?.Name == report.Cluster ? await cluster.GetNodesAsync(cancellationToken).ConfigureAwait(false) : [];
+
+        // After another failover the nodes no longer show what this one left.
+        var isCurrent = nodes.Any(n => TopologyTree.Writes(n) && n.Name == report.NewPrimary && (report.Timeline == 0 || n.Timeline == report.Timeline));
+        _operations.Add((report, isCurrent ? nodes : null));
+    }
+
+    /// <summary>Checks a cluster now. One that does not answer has failed.</summary>
+    public async Task AddCheckAsync(ClusterConnection cluster, CancellationToken cancellationToken)
+    {
+        var title = $"Check of {cluster.Name}";
+        try
+        {
+            var checks = cluster.CheckAsync(cancellationToken);
+            var picture = ClusterPicture.TakeAsync(cluster, cancellationToken);
+            await Task.WhenAll(checks, picture).ConfigureAwait(false);
+            _clusters.Add(OfChecks(title, checks.Result, Of($"<h2>Topology</h2>{Lines(picture.Result.Draw(cluster.Name))}")));
+        }
+        catch (PgClusterException e)
+        {
+            _clusters.Add(OfChecks(title, [new(e.Reason.ToString(), CheckStatus.Failed, e.Message)], default));
+        }
+    }
+
+    /// <summary>Adds the calendar month, in UTC, of a cluster's history that <paramref name="day"/> lies in.</summary>
+    /// <exception cref="PgClusterException">The month has not begun, or etcd does not answer.</exception>
+    public async Task AddMonthAsync(ClusterConnection cluster, DateTime day, CancellationToken cancellationToken)
+    {
+        var (from, now) = (new DateTimeOffset(day.Year, day.Month, 1, 0, 0, 0, TimeSpan.Zero), _time.GetUtcNow());
+
+        // PowerShell makes the year 1 of a bare number.
+        if (from > now || from.Year < 2000)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, Invariant($"there can be no history of {from:yyyy-MM}: give a month that has begun in UTC, such as {now:yyyy-MM}"));
+        }
+
+        var history = await cluster.GetHistoryAsync(cancellationToken).ConfigureAwait(false);
+        var title = Invariant($"{cluster.Name} in {from:MMMM yyyy}");
+        var isCut = history.Count >= OperationHistory.Most && history.All(r => r.StartedAt > from);
+        _clusters.Add(new(title, new HistoryArticle(history, from, from.AddMonths(1) < now ? from.AddMonths(1) : now).Draw(title, isCut)));
+    }
+
+    /// <summary>The page, the worst check first; null when nothing was added that makes one.</summary>
+    public string? ToHtml()
+    {
+        List<Article> articles = [.. _operations.GroupBy(o => o.Report.Cluster).Select(g => OfOperations([.. g])), .. _clusters.OrderByDescending(a => a.Worst)];
+        if (_checks.Count > 0)
+        {
+            articles.Add(OfChecks("Checks", _checks, default));
+        }
+
+        return articles.Count == 0 ? null : Page(articles is [var one] ? one.Title : "PgCluster report", articles.Select(a => a.Body), _time.GetUtcNow()).ToString();
+    }
+
+    private Article OfOperations(List<(OperationReport Report, IReadOnlyList<ClusterNode>? After)> operations)
+    {
+        if (operations is [var (report, after)])
+        {
+            var writes = _writes.Find(w => w.Series?.StartedAt is { } began && began <= report.StartedAt && report.StartedAt <= began.AddSeconds(w.DurationSeconds));
+            var article = new OperationArticle(report, writes, after);
+            return new(article.Title, article.Draw());
+        }
+
+        var history = operations.ConvertAll(o => o.Report);
+        var title = $"History of {history[0].Cluster}";
+        return new(title, new HistoryArticle(history, history.Min(r => r.StartedAt), history.Max(r => r.StartedAt.AddSeconds(r.DurationSeconds).AddTicks(1))).Draw(title, isCut: false));
+    }
+
+    private static Article OfChecks(string title, IReadOnlyList<PreflightCheck> checks, Html topology)
+    {
+        var worst = checks.Max(c => c.Status);
+        var figures = Figures(Faults(Count(CheckStatus.Failed), "failed"), Faults(Count(CheckStatus.Warning), "with a warning", Tone.Warn), Figure(Count(CheckStatus.Passed), "passed"));
+        return new(title, Of($"{Heading(title, worst.ToString(), Words.ToneOf(worst))}{figures}{Checks(checks)}{topology}"), worst);
+
+        int Count(CheckStatus status) => checks.Count(c => c.Status == status);
+    }
+
+    private sealed record Article(string Title, Html Body, CheckStatus Worst = CheckStatus.Passed);
+}

@@ -1,0 +1,75 @@
+using static System.FormattableString;
+using static PgCluster.Client.Pictures.Html;
+using static PgCluster.OperationTimeline;
+
+namespace PgCluster.Client.Pictures;
+
+/// <summary>The report of a span of a cluster's history. What the history has outside of the span tells who led at its ends.</summary>
+internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, DateTimeOffset from, DateTimeOffset to)
+{
+    private const int MostPauses = 20;
+
+    private readonly List<OperationReport> _within = [.. history.Where(r => r.StartedAt >= from && r.StartedAt < to).OrderByDescending(r => r.StartedAt)];
+
+    /// <summary>A handover repeats the pause of its failover, which has an entry of its own.</summary>
+    private IEnumerable<OperationReport> Pauses => _within.Where(r => r.PausedSeconds is not null && r.Steps.All(s => s.Name != "failover"));
+
+    public Html Draw(string title, bool isCut) => Of($"""
+        <h1>{title}</h1>
+        <p class='Faint'>{from:u} to {to:u}</p>
+        {(isCut ? Finding(Tone.Warn, "Incomplete", Invariant($"The history keeps {history.Count} entries and reaches back to {history.Min(r => r.StartedAt):u} only.")) : default)}
+        {Figures(
+            Figure(_within.Count, "operations"),
+            Figure(_within.Count(r => MovesPrimary(r) && !r.Forced), "planned failovers"),
+            Faults(_within.Count(r => MovesPrimary(r) && r.Forced), "unplanned failovers", Tone.Warn),
+            Figure(Time(Pauses.Sum(r => r.PausedSeconds ?? 0)), "of planned pauses"),
+            Faults(_within.Count(r => r.Outcome != OperationOutcome.Succeeded), "did not succeed"))}
+        {Primaries()}
+        {PauseBars()}
+        {If(_within.Count > 0, $"<h2>Operations</h2><div class='wide'><table><thead><tr><th>Started<th>Kind<th>Outcome<th>Of<th>Took<th>Why<tbody>{_within.Select(Row)}</table></div>")}
+        """);
+
+    private static bool MovesPrimary(OperationReport report) => report is { Kind: "failover" or "takeover", NewPrimary: not null } && report.NewPrimary != report.OldPrimary;
+
+    private static string Day(DateTimeOffset time) => Invariant($"{time.UtcDateTime:MMM d HH:mm:ss}");
+
+    private static Html Row(OperationReport r) => Of(
+        $"<tr><td>{Day(r.StartedAt)}<th>{r.Kind}<td class='{Words.ToneOf(r.Outcome)}'>{r.Outcome}<td class='names'>{Words.Subject(r)}<td>{Time(r.DurationSeconds)}<td class='text'>{r.Why} <span class='Faint'>by {r.Actor}</span> <span class='Bad' title='{r.Error}'>{r.ErrorReason}</span>");
+
+    private Html Primaries()
+    {
+        var moves = history.Where(MovesPrimary).OrderBy(r => r.StartedAt).ToList();
+
+        // Before its first entry the cluster may not have existed.
+        var (first, last) = (Math.Max(0, history.Select(At).DefaultIfEmpty().Min()), (to - from).TotalSeconds);
+        var terms = moves.Prepend(null).Zip(moves.Append(null), (began, ended) => (
+
+            // Where two entries disagree, a change between them is missing from the history.
+            Node: began is null ? ended?.OldPrimary : ended is null || ended.OldPrimary == began.NewPrimary ? began.NewPrimary : null,
+            Start: began is null ? first : Math.Max(first, At(began)),
+            End: ended is null ? last : Math.Min(last, At(ended)),
+            Began: began)).Where(t => t.Node is not null && t.End > t.Start).ToList();
+        var chart = new Chart(first, last);
+        foreach (var node in terms.GroupBy(t => t.Node!).OrderBy(g => g.Key, StringComparer.Ordinal))
+        {
+            chart.Row(node.Key, Time(node.Sum(t => t.End - t.Start)), node.Select(t => chart.Bar(t.Start, t.End, t.Began is { Forced: true } ? "changing" : "primary", t.Began?.Why ?? "")), "lane");
+        }
+
+        return If(terms.Count > 0, $"<h2>Who was the primary</h2>{chart.Draw(at => Day(from.AddSeconds(at)), ("primary", "primary"), ("changing", "primary after an unplanned failover"))}");
+
+        double At(OperationReport report) => (report.StartedAt - from).TotalSeconds;
+    }
+
+    private Html PauseBars()
+    {
+        var latest = Pauses.Take(MostPauses).Reverse().ToList();
+        var chart = new Chart(0, latest.Max(r => r.PausedSeconds) ?? 0);
+        foreach (var one in latest)
+        {
+            var seconds = one.PausedSeconds ?? 0;
+            chart.Row(Day(one.StartedAt), Time(seconds), [chart.Bar(0, seconds, one.Outcome == OperationOutcome.Succeeded ? "step" : "failed", $"{one.Kind} {one.Why}")]);
+        }
+
+        return If(latest.Count > 0, $"<h2>The latest planned pauses of clients</h2>{chart.Draw(Time)}");
+    }
+}

@@ -1,0 +1,60 @@
+using System.Text;
+
+namespace PgCluster.Client.Pictures;
+
+/// <summary>The value is a terminal's code for the tone, the name a report's class.</summary>
+internal enum Tone
+{
+    Plain = 0,
+    Strong = 1,
+    Faint = 2,
+    Bad = 31,
+    Good = 32,
+    Warn = 33,
+    Info = 36,
+}
+
+/// <summary>One line of coloured text. What is added to it can neither steer a terminal nor begin another line.</summary>
+internal sealed class Line
+{
+    private readonly List<(string Text, Tone Tone)> _parts = [];
+
+    public IReadOnlyList<(string Text, Tone Tone)> Parts => _parts;
+
+    public static Line Of(string text, Tone tone = Tone.Plain) => new Line().Add(text, tone);
+
+    public Line Add(string text, Tone tone = Tone.Plain)
+    {
+        _parts.Add((VisibleText.Of(text).ReplaceLineEndings(" ").Replace('\t', ' '), tone));
+        return this;
+    }
+
+    /// <summary>Adds a remark two blanks further, if there is one.</summary>
+    public Line Note(string? text, Tone tone = Tone.Plain) => string.IsNullOrEmpty(text) ? this : Add("  ").Add(text, tone);
+
+    public string ToTerminal(int width, bool colours)
+    {
+        var shown = new StringBuilder();
+        foreach (var (text, tone) in _parts.TakeWhile(_ => width > 0))
+        {
+            var fitting = text.Length > width ? text[..(width - 1)] + "…" : text;
+            shown.Append(colours ? $"\e[{(int)tone}m{fitting}\e[0m" : fitting);
+            width -= fitting.Length;
+        }
+
+        return shown.ToString();
+    }
+
+    public override string ToString() => string.Concat(_parts.Select(p => p.Text)).TrimEnd();
+}
+
+/// <summary>What the live view and the reports say alike.</summary>
+internal static class Words
+{
+    public static Tone ToneOf(CheckStatus status) => status switch { CheckStatus.Passed => Tone.Good, CheckStatus.Warning => Tone.Warn, _ => Tone.Bad };
+
+    public static Tone ToneOf(OperationOutcome outcome) => outcome switch { OperationOutcome.Succeeded => Tone.Good, OperationOutcome.RolledBack => Tone.Warn, _ => Tone.Bad };
+
+    public static string Subject(OperationReport report) =>
+        report.NewPrimary is { } next && next != report.OldPrimary ? $"{report.OldPrimary ?? "nobody"} → {next}" : report.Node ?? "";
+}

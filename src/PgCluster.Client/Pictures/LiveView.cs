@@ -1,0 +1,179 @@
+using System.Text.RegularExpressions;
+using static System.FormattableString;
+
+namespace PgCluster.Client.Pictures;
+
+/// <summary>What <c>Show-PgCluster</c> and <c>pgcluster top</c> show. It only reads.</summary>
+/// <param name="cluster">The cluster.</param>
+/// <param name="interval">Time between two looks; null for two seconds.</param>
+public sealed partial class LiveView(ClusterConnection cluster, TimeSpan? interval)
+{
+    private const int MostRows = 60;
+    private const int TrendLength = 10;
+
+    private readonly TimeProvider _time = TimeProvider.System;
+    private readonly TimeSpan _interval = interval is { TotalSeconds: < 0.2 or > 3600 } wrong
+        ? throw new PgClusterException(Reason.InvalidArgument, $"the interval is {DurationText.Format(wrong)}: give one from 200ms to 1h")
+        : interval ?? TimeSpan.FromSeconds(2);
+
+    private readonly Dictionary<string, long[]> _lags = [];
+    private volatile Line[] _events = [];
+
+    /// <summary>The picture of this moment as lines of plain text.</summary>
+    public async Task<IEnumerable<string>> OnceAsync(CancellationToken cancellationToken) =>
+        (await ClusterPicture.TakeAsync(cluster, cancellationToken).ConfigureAwait(false)).Draw(cluster.Name).Select(line => line.ToString());
+
+    /// <summary>Takes over the terminal until q is pressed or it is cancelled. What does not answer is shown, and asked again.</summary>
+    public async Task RunAsync(Screen screen, CancellationToken cancellationToken)
+    {
+        screen.Enter();
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var watching = WatchAsync(stop.Token);
+        try
+        {
+            await DrawAsync(screen, stop.Token).ConfigureAwait(false);
+        }
+        finally
+        {
+            screen.Leave();
+            await stop.CancelAsync().ConfigureAwait(false);
+            await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Never waits for the cluster: keys have to work while it is silent.</summary>
+    private async Task DrawAsync(Screen screen, CancellationToken token)
+    {
+        List<Line> picture = [Line.Of(cluster.Name, Tone.Strong).Note("asking…", Tone.Faint)];
+        Task<List<Line>>? looking = OrErrorAsync(LookAsync(token));
+        (string Title, Task<List<Line>>? Lines) pane = ("events", null);
+        var (seen, told) = (_time.GetTimestamp(), _events);
+        while (!token.IsCancellationRequested && screen.ReadKey() is var key and not ('q' or '\e' or '\x03'))
+        {
+            var clock = Clock(_time.GetUtcNow());
+            pane = key switch
+            {
+                'e' => ("events", null),
+
+                // A key that is held down must not pile up questions.
+                _ when pane.Lines is { IsCompleted: false } => pane,
+                'c' => ($"checks at {clock}", OrErrorAsync(ChecksAsync(token))),
+                'h' => ($"history at {clock}", OrErrorAsync(HistoryAsync(token))),
+                'f' => ($"what a failover would do at {clock}", OrErrorAsync(PlanAsync(token))),
+                _ => pane,
+            };
+            if (looking is { IsCompleted: true })
+            {
+                (picture, looking, seen) = (await looking.ConfigureAwait(false), null, _time.GetTimestamp());
+            }
+            else if (looking is null && (told != _events || _time.GetElapsedTime(seen) >= _interval))
+            {
+                (told, looking) = (_events, OrErrorAsync(LookAsync(token)));
+            }
+
+            var age = _time.GetElapsedTime(seen);
+            List<Line> below = pane.Lines is null ? [.. _events] : pane.Lines.IsCompleted ? await pane.Lines.ConfigureAwait(false) : [Line.Of("asking…", Tone.Faint)];
+            screen.Show(
+                [.. picture, new(), Line.Of($"── {pane.Title} ".PadRight(screen.Width, '─'), Tone.Faint), .. below],
+                Line.Of(clock).Note(age > _interval + TimeSpan.FromSeconds(2) ? $"{(int)age.TotalSeconds} s old" : null, Tone.Warn)
+                    .Note("[e]vents  [c]hecks  [h]istory  [f]ailover plan  [q]uit", Tone.Faint));
+            await Task.Delay(TimeSpan.FromMilliseconds(key is null ? 100 : 0), _time, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task<List<Line>> LookAsync(CancellationToken token) => (await ClusterPicture.TakeAsync(cluster, token).ConfigureAwait(false)).Draw(cluster.Name, Trend);
+
+    private string Trend(ClusterNode node)
+    {
+        if (node is not { Role: NodeRole.Standby, LagBytes: >= 0 and long lag })
+        {
+            _lags.Remove(node.Name);
+            return "";
+        }
+
+        var lags = _lags[node.Name] = [.. _lags.GetValueOrDefault(node.Name, []).TakeLast(TrendLength - 1), lag];
+
+        // Less than a page of WAL must not look like a mountain.
+        var top = Math.Max(lags.Max(), 8192);
+        return string.Concat(lags.Select(one => "▁▂▃▄▅▆▇"[(int)(6 * one / top)])).PadLeft(TrendLength);
+    }
+
+    private async Task WatchAsync(CancellationToken token)
+    {
+        var isLost = false;
+        while (true)
+        {
+            try
+            {
+                await foreach (var one in cluster.WatchAsync(token).ConfigureAwait(false))
+                {
+                    isLost = false;
+                    var isBad = one is { Kind: ClusterEventKind.LeaderLost or ClusterEventKind.Gap } or { Health: HealthState.Unhealthy } or { Outcome: not (null or OperationOutcome.Succeeded) };
+                    Tell(Line.Of(Clock(one.ObservedAt), Tone.Faint).Note(one.Evidence, isBad ? Tone.Bad : one.Outcome is null ? Tone.Plain : Tone.Good)
+                        .Note(one.DurationSeconds is { } seconds ? $"after {OperationTimeline.Time(seconds)}" : null, Tone.Info).Note(one.Why, Tone.Faint));
+                }
+            }
+            catch (PgClusterException e)
+            {
+                if (!isLost)
+                {
+                    Tell(Line.Of(Clock(_time.GetUtcNow()), Tone.Faint).Note($"no events: {e.Message}", Tone.Bad));
+                }
+
+                isLost = true;
+            }
+
+            await Task.Delay(_interval, _time, token).ConfigureAwait(false);
+        }
+
+        void Tell(Line line) => _events = [line, .. _events.Take(MostRows - 1)];
+    }
+
+    private async Task<List<Line>> ChecksAsync(CancellationToken token) => [.. Checks(await cluster.CheckAsync(token).ConfigureAwait(false))];
+
+    private async Task<List<Line>> HistoryAsync(CancellationToken token) =>
+    [
+        .. (await cluster.GetHistoryAsync(token).ConfigureAwait(false)).Take(MostRows).Select(r => Line.Of(Invariant($"{r.StartedAt.ToLocalTime():yyyy-MM-dd HH:mm:ss}"), Tone.Faint)
+            .Note(r.Kind.PadRight(12)).Note(r.Outcome.ToString(), Words.ToneOf(r.Outcome)).Note(Words.Subject(r)).Note(r.Error ?? r.Why, Tone.Faint)),
+    ];
+
+    private async Task<List<Line>> PlanAsync(CancellationToken token)
+    {
+        var plan = (await cluster.PrepareAsync(new FailoverRequest(), token).ConfigureAwait(false)).Plan;
+        return
+        [
+            plan.Steps.Count == 0 ? Line.Of("It would be refused.", Tone.Bad) : Line.Of($"{plan.From} → {plan.To}", Tone.Strong).Note("To run it: Invoke-PgFailover, or pgcluster failover"),
+            .. Checks(plan.Checks.Where(c => c.Status != CheckStatus.Passed)),
+            .. plan.Steps.Select(s => Line.Of(s.Name.PadRight(10), Tone.Info).Note(s.Description)),
+        ];
+    }
+
+    private static IEnumerable<Line> Checks(IEnumerable<PreflightCheck> checks)
+    {
+        foreach (var check in checks.OrderByDescending(c => c.Status))
+        {
+            yield return Line.Of($"{check.Status,-7}", Words.ToneOf(check.Status)).Note(check.Name, Tone.Strong).Note(check.Evidence);
+            foreach (Match part in LineOfRemedy().Matches(check.Remedy))
+            {
+                yield return Line.Of(new string(' ', 9) + part.Value, Tone.Info);
+            }
+        }
+    }
+
+    private static async Task<List<Line>> OrErrorAsync(Task<List<Line>> asking)
+    {
+        try
+        {
+            return await asking.ConfigureAwait(false);
+        }
+        catch (PgClusterException e)
+        {
+            return [Line.Of($"{e.Reason}: {e.Message}", Tone.Bad)];
+        }
+    }
+
+    [GeneratedRegex(@"\S.{0,68}(?=\s|$)|\S{69}")]
+    private static partial Regex LineOfRemedy();
+
+    private static string Clock(DateTimeOffset time) => Invariant($"{time.ToLocalTime():HH:mm:ss}");
+}

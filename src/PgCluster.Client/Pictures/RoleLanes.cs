@@ -1,0 +1,56 @@
+namespace PgCluster.Client.Pictures;
+
+/// <summary>What a node was from a moment on: primary, standby, changing, down or unknown.</summary>
+internal sealed record RoleSince(double Seconds, string Role);
+
+/// <summary>The roles of nodes during an operation, as far as its steps prove them.</summary>
+internal static class RoleLanes
+{
+    public static List<(string Name, List<RoleSince> Roles)> Of(OperationReport report)
+    {
+        var isMove = new OperationTimeline(report).IsDatabaseMove;
+        if (!isMove && report.Kind is not ("failover" or "takeover"))
+        {
+            return [];
+        }
+
+        List<RoleSince> old = [new(0, report.Forced ? "down" : "primary")], next = [new(0, "standby")];
+        foreach (var step in report.Steps)
+        {
+            switch (step.Name, step.Phase, isMove)
+            {
+                case ("stop", StepPhase.Run, false) or ("fence", StepPhase.Run, true):
+                    Change(old, "down");
+                    break;
+                case ("stop", StepPhase.Undo, false) or ("fence", StepPhase.Undo, true):
+                    Change(old, "primary");
+                    break;
+                case ("move", StepPhase.Run, false):
+                    // Pacemaker does not say when it stops the primary.
+                    old.Add(new(step.StartedSeconds, "unknown"));
+                    break;
+                case ("promote" or "flip", StepPhase.Run, _):
+                    Change(next, "primary");
+                    break;
+                case ("follow" or "back", StepPhase.Run, _) when !report.Forced:
+                    Change(old, "standby");
+                    break;
+            }
+
+            void Change(List<RoleSince> lane, string role) => lane.AddRange([new(step.StartedSeconds, "changing"), new(OperationTimeline.End(step), step.Succeeded ? role : "unknown")]);
+        }
+
+        if (isMove)
+        {
+            return [("moved from", old), ("moved to", next)];
+        }
+
+        var target = report.Plan?.To ?? report.NewPrimary;
+        var nodes = report.Plan?.Nodes ?? [];
+        return
+        [
+            .. ((string?[])[report.OldPrimary, target, .. nodes.Select(n => n.Name)]).OfType<string>().Distinct().Select(name => (name,
+                name == report.OldPrimary ? old : name == target ? next : [new(0, nodes.Any(n => n.Name == name && n.State == NodeState.Running) ? "standby" : "unknown")])),
+        ];
+    }
+}

@@ -1,0 +1,119 @@
+using System.Management.Automation;
+using PgCluster.Client;
+using PgCluster.Client.Pictures;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary><c>Export-PgClusterReport</c>: one HTML file of an operation, a check or a month.</summary>
+[Cmdlet(VerbsData.Export, "PgClusterReport", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.Low)]
+[OutputType(typeof(FileInfo))]
+public sealed class ExportPgClusterReportCommand : ClusterCmdlet
+{
+    private readonly HashSet<Type> _skipped = [];
+    private ClusterReport _report = null!;
+    private string _path = "";
+
+    /// <summary>File to write.</summary>
+    [Parameter(Mandatory = true, Position = 0)]
+    [ValidateNotNullOrEmpty]
+    public string Path { get; set; } = "";
+
+    /// <summary>Reports of operations, what Measure-PgWriteGap saw, or checks.</summary>
+    [Parameter(ValueFromPipeline = true)]
+    [ValidateNotNull]
+    public PSObject[]? InputObject { get; set; }
+
+    /// <summary>Report this month of the history; any day of it will do.</summary>
+    [Parameter]
+    public DateTime? Month { get; set; }
+
+    /// <summary>Overwrite the file when it is there.</summary>
+    [Parameter]
+    public SwitchParameter Force { get; set; }
+
+    /// <inheritdoc/>
+    protected override async Task BeginAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        _report = new ClusterReport();
+
+        // Here and not at the end: a failover that is piped in has not begun yet.
+        _path = await pipeline.AskAsync(cmdlet => cmdlet.GetUnresolvedProviderPathFromPSPath(Path));
+        if (File.Exists(_path) && !Force)
+        {
+            throw ErrorTable.Own(ErrorTable.FileExists, $"{_path} exists: give -Force to overwrite it.", _path);
+        }
+
+        Write(() => (File.Exists(_path) ? File.OpenWrite(_path) : File.Create(_path, 1, FileOptions.DeleteOnClose)).Dispose());
+    }
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        foreach (var item in InputObject?.Select(object? (one) => one.BaseObject) ?? [null])
+        {
+            switch (item)
+            {
+                case null:
+                case PgClusterSession or ClusterSummary or PlaygroundInfo when MyInvocation.ExpectingInput:
+                    await (Month is { } month ? _report.AddMonthAsync(Cluster, month, cancellationToken) : _report.AddCheckAsync(Cluster, cancellationToken));
+                    break;
+                case not null when Month is not null:
+                    throw new PgClusterException(Reason.InvalidArgument, "-Month reads the history itself: pipe in nothing but clusters, or leave it out.");
+                case OperationReport operation:
+                    await _report.AddAsync(operation, ClusterIfConnected(), cancellationToken);
+                    break;
+                case WriteGapReport writes:
+                    _report.Add(writes);
+                    break;
+                case PreflightCheck check:
+                    _report.Add(check);
+                    break;
+                case not null when _skipped.Add(item.GetType()):
+                    // No error: it would cost the report of an operation that cannot be repeated.
+                    pipeline.Warning($"Input of the type {item.GetType().Name} is left out of the report.");
+                    break;
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    protected override async Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var page = _report.ToHtml() ?? throw new PgClusterException(
+            Reason.InvalidArgument, "No operation, check or cluster came in. Measure-PgWriteGap needs -PassThru, Start-PgSwitchover -Wait, and Test-PgCluster -Detailed.");
+        if (!(await pipeline.ShouldProcessAsync($"Write the report to {_path}.", $"Write the report to {_path}?", "Export a report")).Yes)
+        {
+            return;
+        }
+
+        Write(() => File.WriteAllText(_path, page));
+
+        // The provider's item has the PSPath that Invoke-Item and Copy-Item bind to.
+        await pipeline.WriteAsync(await pipeline.AskAsync(cmdlet => cmdlet.InvokeProvider.Item.Get([_path], force: true, literalPath: true)[0]));
+    }
+
+    private void Write(Action write)
+    {
+        try
+        {
+            write();
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw ErrorTable.Own(ErrorTable.FileNotWritten, $"{_path} cannot be written: {e.Message}", _path);
+        }
+    }
+
+    private ClusterConnection? ClusterIfConnected()
+    {
+        try
+        {
+            return Cluster;
+        }
+        catch (Exception e) when (e is PgCmdletException or PgClusterException && ConfigFile is null)
+        {
+            return null;
+        }
+    }
+}

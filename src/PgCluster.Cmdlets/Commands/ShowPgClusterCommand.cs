@@ -1,0 +1,49 @@
+using System.Management.Automation;
+using System.Management.Automation.Host;
+using System.Management.Automation.Language;
+using PgCluster.Client.Pictures;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary><c>Show-PgCluster</c>: a live view in a terminal, the topology as text everywhere else. Changes nothing.</summary>
+[Cmdlet(VerbsCommon.Show, "PgCluster")]
+[OutputType(typeof(string))]
+public sealed class ShowPgClusterCommand : ClusterCmdlet
+{
+    /// <summary>Return the topology once, as lines of plain text.</summary>
+    [Parameter]
+    public SwitchParameter Once { get; set; }
+
+    /// <summary>Time between two looks.</summary>
+    [Parameter]
+    [Duration]
+    public TimeSpan? Interval { get; set; }
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var view = new LiveView(Cluster, Interval);
+        if (!Once && await pipeline.AskAsync(_ => HasTerminal() && !IsCaptured() ? Host.UI : null) is { RawUI: var raw } ui)
+        {
+            var screen = new Screen(
+                ui.Write, () => raw.KeyAvailable ? raw.ReadKey(ReadKeyOptions.NoEcho | ReadKeyOptions.IncludeKeyDown | ReadKeyOptions.IncludeKeyUp).Character : null, () => (raw.WindowSize.Width, raw.WindowSize.Height));
+            await view.RunAsync(screen, cancellationToken);
+            return;
+        }
+
+        foreach (var line in await view.OnceAsync(cancellationToken))
+        {
+            await pipeline.WriteAsync(line);
+        }
+    }
+
+    /// <summary>The console host claims a terminal also while its process is redirected.</summary>
+    private bool HasTerminal() => Host is { Name: "ConsoleHost", UI.SupportsVirtualTerminal: true }
+        && InvokeCommand.InvokeScript("[Console]::IsOutputRedirected -or [Console]::IsInputRedirected") is [{ BaseObject: false }];
+
+    /// <summary>PowerShell tells a cmdlet of a pipe behind it, but of an assignment or a redirection only the line does.</summary>
+    private bool IsCaptured() => MyInvocation.PipelinePosition < MyInvocation.PipelineLength
+        || Parser.ParseInput(MyInvocation.Line, out _, out _).Find(ast => ast is CommandAst && ast.Extent.StartColumnNumber == MyInvocation.OffsetInLine, searchNestedScriptBlocks: true)
+            is CommandAst { Redirections.Count: > 0 } or { Parent.Parent: AssignmentStatementAst or ParenExpressionAst or { Parent: SubExpressionAst or ArrayExpressionAst } };
+}

@@ -1,0 +1,66 @@
+using static System.FormattableString;
+
+namespace PgCluster;
+
+/// <summary>The steps of an operation on an axis of time.</summary>
+/// <param name="report">The operation.</param>
+public sealed class OperationTimeline(OperationReport report)
+{
+    internal bool IsDatabaseMove => report.Kind.StartsWith("switchover", StringComparison.Ordinal);
+
+    /// <summary>False where the steps are a list of findings that all begin at 0, such as the candidates of an election.</summary>
+    internal bool IsSequence => report.Steps.Any(s => s.StartedSeconds > 0);
+
+    internal double Seconds => report.Steps.Select(End).Append(report.DurationSeconds).Max();
+
+    /// <summary>Null also for a handover: its clients waited somewhere inside one step.</summary>
+    internal (double From, double To)? Pause => report.PausedSeconds is { } seconds && (IsDatabaseMove ? Find("stop", "fence") : Find("pause")) is { } first
+        ? (first.StartedSeconds, first.StartedSeconds + seconds)
+        : null;
+
+    internal StepReport? PointOfNoReturn => report.Outcome == OperationOutcome.RolledBack ? null : Find("promote", "flip");
+
+    /// <summary>A line with a bar for each step, shaded where clients waited; empty when there are not several steps in a row.</summary>
+    /// <param name="width">Columns of the terminal.</param>
+    public string ToBars(int width)
+    {
+        if (!IsSequence || report.Steps.Count < 2)
+        {
+            return "";
+        }
+
+        var names = report.Steps.Max(s => Label(s).Length);
+        var cells = Math.Clamp(width - names - 21, 10, 60);
+        var (seconds, final) = (Seconds, PointOfNoReturn);
+        var waiting = Pause is var (from, to) ? Cells(from, to) : default;
+        var lines = report.Steps.Select(step =>
+        {
+            var own = Cells(step.StartedSeconds, End(step));
+            var bar = string.Concat(Enumerable.Range(0, cells).Select(i => i >= own.First && i < own.End ? '█' : i >= waiting.First && i < waiting.End ? '░' : ' '));
+            return $"{Label(step).PadRight(names)} {bar} {Time(step.ElapsedSeconds),8}{(!step.Succeeded ? " FAILED" : step == final ? " no return" : "")}";
+        });
+        return string.Join('\n', report.PausedSeconds is { } paused ? lines.Append($"{(Pause is null ? "" : "░ ")}clients waited {Time(paused)}") : lines);
+
+        (int First, int End) Cells(double start, double end)
+        {
+            var first = Math.Min((int)Math.Round(cells * start / seconds), cells - 1);
+            return (first, Math.Max(first + 1, (int)Math.Round(cells * end / seconds)));
+        }
+    }
+
+    internal static double End(StepReport step) => step.StartedSeconds + step.ElapsedSeconds;
+
+    internal static string Label(StepReport step) => VisibleText.Of(step.Phase == StepPhase.Run ? step.Name : $"{step.Phase.ToString().ToLowerInvariant()} {step.Name}");
+
+    internal static string Time(double seconds) => seconds switch
+    {
+        < 0.01 => Invariant($"{seconds * 1000:0.#} ms"),
+        < 1 => Invariant($"{seconds * 1000:0} ms"),
+        < 120 => Invariant($"{seconds:0.##} s"),
+        < 5400 => Invariant($"{seconds / 60:0.#} min"),
+        < 172_800 => Invariant($"{seconds / 3600:0.#} h"),
+        _ => Invariant($"{seconds / 86_400:0.#} d"),
+    };
+
+    private StepReport? Find(params string[] names) => report.Steps.FirstOrDefault(s => s.Phase == StepPhase.Run && names.Contains(s.Name));
+}

@@ -1,0 +1,243 @@
+# Reports in a real browser, the live view in a real terminal, alert rules and dashboard in promtool: all of one playground, whose story the tests
+# tell in order. The screenshots stay in artifacts/screenshots; with UPDATE_SCREENSHOTS=1 they replace those in docs/images.
+
+BeforeDiscovery {
+    $noBrowser = -not ((Get-Command chromium -ErrorAction Ignore) -and (Get-Command npm -ErrorAction Ignore))
+    $noTerminal = -not (Get-Command tmux -ErrorAction Ignore)
+    $noPromtool = -not (Get-Command promtool, "$PSScriptRoot/../../artifacts/tools/prometheus/usr/bin/promtool" -ErrorAction Ignore)
+}
+
+BeforeAll {
+    . (Join-Path $PSScriptRoot 'Common.ps1')
+    $module = Get-PackedModule
+    Import-Module $module
+    $agent = Join-Path (Split-Path $module) 'bin/agent/pgcluster'
+    $shots = Join-Path $Repository 'artifacts/screenshots'
+    Remove-Item $shots -Recurse -ErrorAction Ignore
+    $null = New-Item $shots -ItemType Directory
+    $name = $env:UPDATE_SCREENSHOTS ? 'webshop' : "shop$PID"
+    $playground = New-PgPlayground $name
+    $env:PGCLUSTER_CONFIG_FILE = $playground.ConfigFile
+    $WarningPreference = 'SilentlyContinue'
+
+    function Wait-Calm { Wait-Until { -not (Get-PgClusterNode | Where-Object State -NE Running) -and (Test-PgCluster) -and (Test-PgFailover) } 'a calm cluster' 120 }
+
+    function Invoke-Tmux { tmux -u -f /dev/null -S (Join-Path $playground.Path 'tmux') @args }
+
+    function Send-Line([string] $Text) { Invoke-Tmux send-keys $Text Enter }
+
+    function Wait-Screen([string] $Pattern) {
+        try { Wait-Until { Start-Sleep -Milliseconds 200; (Invoke-Tmux capture-pane -p | Out-String) -cmatch $Pattern } $Pattern 90 }
+        catch { throw "$_ on this screen:`n$(Invoke-Tmux capture-pane -p | Out-String)" }
+    }
+
+    # A PowerShell at its prompt, with the module and the playground at hand.
+    function Open-Terminal {
+        $start = "Remove-Module PSReadLine; Import-Module '$module'; Set-Alias pgcluster '$agent'; function prompt { 'ready> ' }"
+        Invoke-Tmux new-session -d -x 108 -y 22 env -u NO_COLOR POWERSHELL_UPDATECHECK=Off @Pwsh -NoLogo -NoProfile -NoExit -Command $start
+        Wait-Screen 'ready>'
+    }
+
+    Wait-Calm
+}
+
+AfterAll {
+    $env:PGCLUSTER_CONFIG_FILE = $null
+    if ($playground) { Remove-PgPlayground $name -Confirm:$false -ErrorAction Ignore }
+}
+
+Describe 'Monitoring' -Tag Cluster -Skip:$noPromtool {
+    BeforeAll {
+        $promtool = @(Get-Command promtool, "$Repository/artifacts/tools/prometheus/usr/bin/promtool" -ErrorAction Ignore)[0]
+        $rules = "$Repository/packaging/monitoring/alerts.yml"
+        Wait-Until { -not ($playground.Servers | Where-Object { (Invoke-RestMethod ([uri]::new([uri]$_.Http, '/metrics'))) -match 'node_healthy\{.*\} (0|-1)' }) } 'all votes'
+        $pages = $playground.Servers | ForEach-Object { Invoke-RestMethod ([uri]::new([uri]$_.Http, '/metrics')) }
+        $samples = @($pages -split "`n" -match '^pgcluster_') + 'up{job="pgcluster"} 1'
+
+        # Replays what the agents say for 40 minutes, with other values for the series that match a key of $Change. Each query must give 1.
+        function Assert-Query([hashtable] $Change, [string[]] $Query) {
+            $series = foreach ($sample in $samples) {
+                $id, $value = $sample -split ' '
+                $Change.Keys | Where-Object { $id -match $_ } | ForEach-Object { $value = $Change[$_] }
+                @{ series = $id; values = "$value+0x40" }
+            }
+            $asked = @($Query | ForEach-Object { @{ expr = $_; eval_time = '40m'; exp_samples = @(@{ labels = '{}'; value = 1 }) } })
+            @{ rule_files = @($rules); tests = @(@{ interval = '1m'; input_series = $series; promql_expr_test = $asked }) } | ConvertTo-Json -Depth 9 | Set-Content "$TestDrive/case.yml"
+            $said = & $promtool test rules "$TestDrive/case.yml" 2>&1
+            $LASTEXITCODE | Should -Be 0 -Because "$said"
+        }
+    }
+
+    It 'has metrics and rules that promtool accepts' {
+        $said = $pages[0] | & $promtool check metrics 2>&1
+        $LASTEXITCODE | Should -Be 0 -Because "$said"
+        $said = & $promtool check rules $rules 2>&1
+        $LASTEXITCODE | Should -Be 0 -Because "$said"
+    }
+
+    It 'has data for every panel of the dashboard' {
+        $queries = (Get-Content "$Repository/packaging/monitoring/dashboard.json" | ConvertFrom-Json).panels.targets.expr
+        Assert-Query @{} ($queries.Replace('$cluster', $name) | ForEach-Object { "group($_)" })
+    }
+
+    It 'is silent about a sound cluster, and about a node that is out of service' {
+        Assert-Query @{} 'absent(ALERTS)'
+        Assert-Query @{ '_streaming.*pg03|_healthy.*peer="pg03' = 0; '_lag_.*pg03' = 99; '_suspended.*pg03' = 1 } 'absent(ALERTS)'
+    }
+
+    It 'raises <Alert>' -ForEach @(
+        @{ Alert = 'NoPrimary'; Change = @{ '_primary' = 0 } }
+        @{ Alert = 'TwoPrimaries'; Change = @{ '_primary.*pg03' = 1 } }
+        @{ Alert = 'ClientsPaused'; Change = @{ '_paused.*pg03' = 1 } }
+        @{ Alert = 'EtcdUnreachable'; Change = @{ '_reachable.*pg03' = 0 } }
+        @{ Alert = 'AgentDown'; Change = @{ '^up' = 0 } }
+        @{ Alert = 'NodeUnhealthy'; Change = @{ '_healthy.*peer="pg03' = 0 } }
+        @{ Alert = 'TooFewObservers'; Change = @{ '_present' = 1 } }
+        @{ Alert = 'StandbyNotStreaming'; Change = @{ '_streaming.*pg03' = 0 } }
+        @{ Alert = 'StandbyLags'; Change = @{ '_lag_.*pg03' = 61 } }
+        @{ Alert = 'ArchiveBacklog'; Change = @{ '_backlog.*pg01' = 17 } }
+        @{ Alert = 'ConfigurationsDiffer'; Change = @{ '_hash.*pg03' = 1 } }
+        @{ Alert = 'NewTimeline'; Change = @{ '_timeline' = '1+0x35 2' } }
+    ) {
+        Assert-Query $Change "group(ALERTS{alertname='PgCluster$Alert', alertstate='firing'})"
+    }
+}
+
+Describe 'The live view' -Tag Cluster -Skip:$noTerminal {
+    BeforeEach { Open-Terminal }
+    AfterEach { Invoke-Tmux kill-session }
+
+    It 'only looks, and gives the terminal back: <_>' -ForEach 'Show-PgCluster', 'pgcluster top' {
+        $primary = (Get-PgCluster).Primary
+        foreach ($end in 'q', 'C-c') {
+            Send-Line $_
+            Wait-Screen "(?s)primary $primary.*next in line"
+            foreach ($key in @{ c = 'Passed +\w+'; h = '── history'; f = "$primary → pg" }.GetEnumerator()) {
+                Invoke-Tmux send-keys $key.Name
+                Wait-Screen "(?s)^(?!.*asking…).*$($key.Value)"
+            }
+            Invoke-Tmux send-keys $end
+            Wait-Screen 'ready>\s*$'
+            Invoke-Tmux display-message -p '#{alternate_on} #{cursor_flag} #{wrap_flag}' | Should -Be '0 1 1'
+        }
+        (Get-PgCluster).Primary | Should -Be $primary
+    }
+
+    It 'is plain text when it is assigned, piped or redirected' {
+        Send-Line "`$a = Show-PgCluster; `$a > $TestDrive/1; Show-PgCluster > $TestDrive/2; Show-PgCluster | Out-File $TestDrive/3; pgcluster top > $TestDrive/4; 6 * 7"
+        Wait-Screen '(?m)^42$'
+        1..4 | ForEach-Object { Get-Content "$TestDrive/$_" -Raw | Should -Match "^$name  primary[^\e]*└─[^\e]*$" }
+        Invoke-Fresh "Import-Module '$module'; Show-PgCluster" | Should -Match "^$name  primary"
+    }
+
+    It 'follows a failover' {
+        Send-Line 'Show-PgCluster -Interval 300ms'
+        Wait-Screen 'next in line'
+        $null = Measure-PgWriteGap {
+            $report = Invoke-PgFailover -Reason 'new disks' -Confirm:$false
+            Wait-Screen "(?s)primary $($report.NewPrimary)  nodes 3/3(?=.*next in line)(.*[▁-▇]{10}){2}.*new disks"
+            Invoke-Tmux capture-pane -p -e > "$shots/live.ansi"
+        }
+    }
+
+    It 'has bars of steps at the end of a command' {
+        Wait-Calm
+        Send-Line 'pgcluster failover --yes --reason "monthly drill"'
+        Wait-Screen '(?s)promote[ ░]+█.*no return.*░ clients waited.*ready>'
+    }
+}
+
+Describe 'A report' -Tag Cluster {
+    BeforeEach { Wait-Calm }
+
+    It 'is refused before the failover that is piped in begins' {
+        $primary = (Get-PgCluster).Primary
+        'mine' > "$TestDrive/there.html"
+        { Invoke-PgFailover -Confirm:$false | Export-PgClusterReport "$TestDrive/there.html" } | Should -Throw -ErrorId 'FileExists*'
+        { Invoke-PgFailover -Confirm:$false | Export-PgClusterReport "$TestDrive/no/such.html" } | Should -Throw -ErrorId 'FileNotWritten*'
+        (Get-PgCluster).Primary | Should -Be $primary
+        Export-PgClusterReport "$TestDrive/there.html" -Force -WhatIf
+        Get-Content "$TestDrive/there.html" | Should -Be 'mine'
+    }
+
+    It 'says what is wrong with its input' {
+        { Test-PgCluster | Export-PgClusterReport "$TestDrive/a.html" } | Should -Throw '*-Detailed*'
+        { Export-PgClusterReport "$TestDrive/a.html" -Month 2999-01 } | Should -Throw '*no history of 2999-01*'
+        { Export-PgClusterReport "$TestDrive/a.html" -Month 11 } | Should -Throw '*such as*'
+        "$TestDrive/a.html" | Should -Not -Exist
+    }
+
+    It 'shows a failover' {
+        Measure-PgWriteGap -PassThru { Invoke-PgFailover -Reason 'kernel update' -Confirm:$false } | Export-PgClusterReport "$shots/failover.html" | Get-Content -Raw |
+            Should -Match "(?s)kernel update.*>0</b>commits lost.*class='commits'.*point of no return.*>Before<.*>After<.*>Preflight<"
+        Get-PgClusterHistory | Where-Object Why -EQ 'kernel update' | Export-PgClusterReport "$TestDrive/past.html" | Get-Content -Raw | Should -Match 'point of no return'
+    }
+
+    It 'shows a check with its remedies' {
+        $null = Suspend-PgCluster 30m 'network maintenance'
+        try { $page = $playground | Export-PgClusterReport "$shots/check.html" | Get-Content -Raw }
+        finally { $null = Resume-PgCluster }
+        $page | Should -Match '(?s)Warning: NotSuspended.*Remedy.*checks passed.*SUSPENDED'
+    }
+
+    It 'shows a failover that was rolled back' {
+        $client = Start-Process psql "-Xq -o /dev/null $($playground.ClientUri) -c `"select pg_sleep(300)`"" -PassThru -RedirectStandardError "$TestDrive/psql"
+        $impatient = Connect-PgCluster $playground.ConfigFile -Option @{ 'failover.pause_timeout' = '1s'; 'failover.blocker_age' = '100ms' }
+        try {
+            Wait-Until { (Test-PgFailover -Detailed).Blockers.Count } 'the long query to be seen'
+            $page = Invoke-PgFailover -Confirm:$false -ErrorAction Ignore | Export-PgClusterReport "$shots/undone.html" | Get-Content -Raw
+        }
+        finally {
+            /bin/sh -c "kill -INT $($client.Id)"
+            Disconnect-PgCluster $impatient
+        }
+        $page | Should -Match "(?s)RolledBack.*PauseTimeout.*class='failed'.*class='undone'"
+        $page | Should -Not -Match 'point of no return'
+    }
+
+    It 'shows a database move' {
+        $server = ($playground.Servers | Where-Object Name -EQ (Get-PgCluster).Primary).Uri -replace '/[^/]*$'
+        psql -Xq "$server/app" -c 'create database app_next owner app' -c 'create table orders (id int primary key, what text); insert into orders select g, md5(g::text) from generate_series(1, 100000) g'
+        New-PgSwitchover "$server/app" "$server/app_next" -CopySchema | Start-PgSwitchover -ConfigFile $playground.ConfigFile -Limit @{ HelloWindow = 0.5 } -Reason 'new database' -Wait -Confirm:$false |
+            Export-PgClusterReport "$shots/move.html" | Get-Content -Raw | Should -Match '(?s)Database move.*Succeeded.*clients wait.*point of no return.*in charge.*>Preflight<'
+    }
+
+    It 'shows an unplanned failover' {
+        $lost = (Get-PgCluster).Primary
+        Stop-Process -Id ($playground.Processes | Where-Object Name -EQ "agent-$lost").Pid
+        Wait-Until { Start-Sleep 1; Get-PgClusterHistory | Where-Object Kind -EQ takeover } 'a standby to take over' 120
+        Get-PgClusterHistory | Where-Object Kind -EQ takeover | Export-PgClusterReport "$shots/takeover.html" | Get-Content -Raw | Should -Match "(?s)Takeover of.*$lost.*class='down'"
+        Show-PgCluster | Out-String | Should -Match "(?m)^× $lost "
+    }
+}
+
+Describe 'The reports of all that' -Tag Cluster {
+    It 'are in this month and in no other' {
+        Export-PgClusterReport "$shots/month.html" -Month ([datetime]::UtcNow) | Get-Content -Raw | Should -Match '(?s)>1</b>unplanned.*>1</b>did not succeed.*Who was the primary.*kernel update'
+        Export-PgClusterReport "$TestDrive/empty.html" -Month 2020-01 | Get-Content -Raw | Should -Match '>0</b>operations'
+    }
+
+    It 'can be read in light, dark, print and on a phone, without scripts or a network' -Skip:$noBrowser {
+        $null = npm ci --prefer-offline --prefix "$PSScriptRoot/pictures"
+        node "$PSScriptRoot/pictures/look.mjs" (Get-Command chromium).Source (Get-ChildItem $shots).FullName | Should -BeNullOrEmpty
+        $LASTEXITCODE | Should -Be 0
+        Get-ChildItem $shots -Filter *.dark.png | Should -HaveCount 6
+        if ($env:UPDATE_SCREENSHOTS) {
+            'failover', 'move', 'check', 'month', 'live' | ForEach-Object { pngquant --force --strip --nofs --output "$Repository/docs/images/$_.png" 64 "$shots/$_.png" }
+        }
+    }
+}
+
+Describe 'The live view without etcd' -Tag Cluster -Skip:$noTerminal {
+    AfterAll { Invoke-Tmux kill-session }
+
+    It 'says so, and goes on showing the nodes' {
+        Open-Terminal
+        Send-Line 'pgcluster top'
+        Wait-Screen 'etcd has quorum'
+        Stop-Process -Id ($playground.Processes | Where-Object Name -Like 'etcd*').Pid
+        Wait-Screen '(?s)NO QUORUM.*pg03'
+        Invoke-Tmux send-keys q
+        Wait-Screen 'ready>\s*$'
+    }
+}
