@@ -95,14 +95,16 @@ static partial class HelpWriter
                 Command + "example",
                 new XElement(Maml + "title", $"Example {number}: {title}"),
                 new XElement(Dev + "code", code.Groups["code"].Value),
-                new XElement(Dev + "remarks", Paragraphs(body[(code.Index + code.Length)..]).Select(p => new XElement(Maml + "para", p))))
+                new XElement(Dev + "remarks", Paragraphs(body[(code.Index + code.Length)..]).Concat(["", ""]).Select(Paragraph)))
             : throw new BuildException($"docs/cmdlets.md: example '{title}' has no code");
     }
 
     static XElement TypeOf(string element, string name, string text) => new(
         Command + element, new XElement(Dev + "type", new XElement(Maml + "name", name)), Text("description", [text]));
 
-    static XElement Text(string element, IEnumerable<string> paragraphs) => new(Maml + element, paragraphs.Select(p => new XElement(Maml + "para", p)));
+    static XElement Text(string element, IEnumerable<string> paragraphs) => new(Maml + element, paragraphs.Select(Paragraph));
+
+    static XElement Paragraph(string markdown) => new(Maml + "para", markdown.Replace("`", "", StringComparison.Ordinal));
 
     static List<Parameter> Parameters(string body, Dictionary<string, List<Parameter>> shared)
     {

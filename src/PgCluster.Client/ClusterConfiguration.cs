@@ -9,6 +9,21 @@ public static class ClusterConfiguration
     /// <summary>Environment variable that names the configuration file when nobody else does.</summary>
     public const string FileVariable = "PGCLUSTER_CONFIG_FILE";
 
+    /// <summary>True when the environment names a configuration file or a cluster.</summary>
+    public static bool IsInEnvironment => ((string[])[FileVariable, "PGCLUSTER_CLUSTER_NAME"]).Any(v => Environment.GetEnvironmentVariable(v) is { Length: > 0 });
+
+    /// <summary>The options that can be given outside of a file, each with its default as it would be given there.</summary>
+    public static IEnumerable<(string Path, string Default, string Help)> Options =>
+        ConfigSchema.Options.Where(o => !o.IsInArray).Select(o => (o.Path, (o.DefaultText ?? "").Trim('[', ']').Replace("\"", "", StringComparison.Ordinal), o.Help));
+
+    /// <summary>The names in a file. Nobody is asked.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
+    public static (string Cluster, IEnumerable<string> Nodes, IEnumerable<string> Poolers) ReadNames(string configFile)
+    {
+        var config = Load(configFile, null).Config;
+        return (config.Name, config.Nodes.Select(n => n.Name), config.Poolers.Select(p => p.Name));
+    }
+
     /// <summary>The effective configuration: flag, then environment, then file, then default.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>.</exception>
     internal static LoadedConfig Load(string? configFile, IReadOnlyDictionary<string, string>? overrides) =>

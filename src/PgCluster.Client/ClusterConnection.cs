@@ -52,6 +52,9 @@ public sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>The file it was opened from; null when none.</summary>
     public string? ConfigFile { get; }
 
+    /// <summary>How long a pause of a pooler lasts at most, unless its holder says otherwise.</summary>
+    public TimeSpan PauseExpiry => _file.Failover.PauseExpiry;
+
     /// <summary>Names of the nodes as they were known last, for completion: without asking anybody.</summary>
     public IReadOnlyList<string> NodeNames => _sites.Last.Config.Nodes.Select(n => n.Name).ToArray();
 
@@ -127,6 +130,17 @@ public sealed partial class ClusterConnection : IAsyncDisposable
     {
         var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
         return Shown(await site.Observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false), site);
+    }
+
+    /// <summary>The nodes, and the suspension of automatic failover: null when there is none, or etcd does not say so about as fast as the agents answer.</summary>
+    public async Task<(IReadOnlyList<ClusterNode> Nodes, ClusterSuspension? Suspension)> GetNodesAndSuspensionAsync(CancellationToken cancellationToken)
+    {
+        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var reading = FindSuspensionAsync("", force: true, patience.Token);
+        var nodes = await GetNodesAsync(cancellationToken).ConfigureAwait(false);
+        patience.CancelAfter(TimeSpan.FromMilliseconds(500));
+        await ((Task)reading).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return (nodes, reading.IsCompletedSuccessfully ? await reading.ConfigureAwait(false) : null);
     }
 
     /// <summary>Names of the nodes there are now: asks the store, and no agent. While it does not answer they are those that were known last.</summary>

@@ -47,5 +47,6 @@ public static class OfflineRolePlan
     /// <see cref="Reason.InvalidArgument"/>, <see cref="Reason.NoPrimary"/>, <see cref="Reason.SplitBrain"/>, <see cref="Reason.NodeNotFound"/>: these members make no cluster that could be planned for.
     /// </exception>
     public static RolePlan Plan(IReadOnlyList<RoleMember> members, RoleRequest request, string? handover) =>
-        handover is null ? RolePlanner.Balance(members, request) : RolePlanner.Handover(members, request, handover);
+        handover is null ? RolePlanner.Balance(members, request) : RolePlanner.Handover(members, request, members.Select(m => m.Name).OrderBy(n => n != handover)
+            .FirstOrDefault(n => n.Equals(handover, StringComparison.OrdinalIgnoreCase), handover));
 }

@@ -48,6 +48,9 @@ public sealed record ClusterSummary
     /// <summary>The suspension of that; null when there is none.</summary>
     public ClusterSuspension? Suspension { get; init; }
 
+    /// <summary>What happens when the primary is lost, in words: automatic, manual, the suspension, or unknown without etcd.</summary>
+    public string Failover => Suspension?.ToString() ?? (!Quorum ? "unknown" : Automatic ? "automatic" : "manual");
+
     /// <summary>The nodes that are out of service, each with who, until when and why.</summary>
     public IReadOnlyList<NodeSuspension> SuspendedNodes { get; init => field = Indexable.Of(value); } = [];
 
@@ -98,4 +101,7 @@ public sealed record ClusterSuspension
 
     /// <summary>Until when, by the owner's clock; etcd ends it by its own, or else an agent a minute later.</summary>
     public required DateTimeOffset Until { get; init; }
+
+    /// <summary>Until when, by whom and why.</summary>
+    public override string ToString() => VisibleText.Of($"suspended until {Until.ToUniversalTime():u} by {Owner}: {Why}");
 }

@@ -16,6 +16,9 @@ public sealed class PgClusterException : Exception
     /// <summary>The node, pooler, file or option concerned; null when it is the cluster as a whole.</summary>
     public string? Target { get; init; }
 
+    /// <summary>What to do in this case; null when the usual advice for its reason holds.</summary>
+    public string? Remedy { get; init; }
+
     /// <summary>The report of the operation that failed; null when none had started.</summary>
     public OperationReport? Report { get; init; }
 }

@@ -161,6 +161,7 @@ Describe 'A cluster' -Tag Cluster {
         $failure = Get-ErrorOf { Invoke-PgRoleAdjustment -WhatIf }
         $failure.FullyQualifiedErrorId | Should -Be 'InvalidConfiguration,PgCluster.Commands.InvokePgRoleAdjustmentCommand'
         "$failure" | Should -Match '^synchronous\.mode is manual'
+        $failure.ErrorDetails.RecommendedAction | Should -Match 'Get-PgRolePlan'
     }
 
     It 'is suspended and resumed' {
@@ -170,11 +171,22 @@ Describe 'A cluster' -Tag Cluster {
         $suspension | Should -BeOfType PgCluster.ClusterSuspension
         ($suspension.Until - $suspension.Since).TotalMinutes | Should -Be 10
         (Get-PgCluster).Suspension.Why | Should -Be 'Pester'
+        foreach ($shown in (Get-PgCluster), (Get-PgCluster | Format-List), (Get-PgClusterNode)) {
+            $shown | Out-String -Width 200 | Should -Match 'suspended until .+ by .+: Pester'
+        }
+
         (Invoke-PgElection -WhatIf).Suspended | Should -BeTrue
         (Resume-PgCluster).Why | Should -Be 'Pester'
         Resume-PgCluster | Should -BeNullOrEmpty
-        (Get-PgClusterHistory -First 2).Kind | Should -Be 'resume', 'suspend'
+        (Get-PgCluster).Failover | Should -Be 'automatic'
+        (Get-PgClusterHistory -Newest 2).Kind | Should -Be 'resume', 'suspend'
         (Get-ErrorOf { Suspend-PgCluster 30.00:00:00 'too long' }).FullyQualifiedErrorId | Should -Be 'InvalidArgument,PgCluster.Commands.SuspendPgClusterCommand'
+    }
+
+    It 'has a standby out of service while a script block runs' {
+        $done = Invoke-PgMaintenance PG03 { (Get-PgClusterNode $_.Name).Suspended } -Reason 'a new disk' -Confirm:$false 3> $null
+        $done.Output[0] | Should -Match 'a new disk'
+        (Get-PgClusterNode pg03).Suspended | Should -BeNullOrEmpty
     }
 
     It 'says which losses every acknowledged commit outlives' {
@@ -508,6 +520,7 @@ Describe 'A pooler' -Tag Cluster {
         $done | Should -BeNullOrEmpty
         $failure[0].FullyQualifiedErrorId | Should -Be 'LockHeld,PgCluster.Commands.RestartPgPoolerCommand'
         $failure[0].TargetObject | Should -Be $first
+        $failure[0].ErrorDetails.RecommendedAction | Should -Match "Resume-PgPooler $first"
         "$left" | Should -Match $second
     }
 

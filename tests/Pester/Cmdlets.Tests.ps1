@@ -178,7 +178,7 @@ Describe 'The cmdlets, without a cluster' {
             $file = New-Config
             $failure = Get-ErrorOf { Connect-PgCluster $file -Option @{ 'failover.pause_timeot' = '2s' } }
             $failure.FullyQualifiedErrorId | Should -Match '^InvalidConfiguration,'
-            $failure.Exception.Message | Should -Match 'pause.timeout'
+            $failure.Exception.Message | Should -Match 'unknown option; did you mean failover\.pause_timeout'
         }
 
         It 'refuses a pause that would end before it is complete' {
@@ -186,6 +186,7 @@ Describe 'The cmdlets, without a cluster' {
             $failure = Get-ErrorOf { Suspend-PgPooler app -TimeoutSec 10 -ExpirySec 10 }
             $failure.FullyQualifiedErrorId | Should -Match '^InvalidArgument,'
             $failure.Exception.Message | Should -Match '-TimeoutSec 10.*-ExpirySec 10'
+            "$(Get-ErrorOf { Suspend-PgPooler app -TimeoutSec 30 })" | Should -Match 'failover.pause_expiry \(25s\)'
         }
 
         It 'takes whole seconds: <_>' -ForEach '0', '-1', '3601' {
@@ -226,7 +227,8 @@ Describe 'The cmdlets, without a cluster' {
 
         It 'writes a file once, and again only with -Force' {
             $file = Join-Path $TestDrive 'written.toml'
-            New-PgClusterConfig one -Path $file | Should -BeOfType IO.FileInfo
+            New-PgClusterConfig one -Path $file -OutVariable written | Should -BeOfType IO.FileInfo
+            $written.PSChildName | Should -Be 'written.toml'
             $failure = Get-ErrorOf { New-PgClusterConfig two -Path $file }
             $failure.FullyQualifiedErrorId | Should -Match '^FileExists,'
             Get-Content -Raw -Path $file | Should -Match 'name = "one"'

@@ -10,9 +10,10 @@ BeforeDiscovery {
         'Complete-PgSwitchover' = 'Confirm', 'Limit', 'SourceUri', 'TargetUri', 'WhatIf'
         'Connect-PgCluster'     = 'ConfigFile', 'Option', 'TlsCaFile', 'TlsCertFile', 'TlsKeyFile'
         'Disconnect-PgCluster'  = , 'Connection'
-        'Get-PgCluster'         = 'ConfigFile', 'Connection'
+        'Get-PgCluster'         = 'ConfigFile', 'Connection', 'Name', 'ThrottleLimit'
         'Get-PgClusterHistory'  = 'ConfigFile', 'Connection', 'First', 'Id', 'Last'
         'Get-PgClusterNode'     = 'ConfigFile', 'Connection', 'Name'
+        'Get-PgClusterSession'  = , 'Name'
         'Get-PgNodeHealth'      = 'ConfigFile', 'Connection', 'Name'
         'Get-PgDaemon'          = 'ConfigFile', 'Connection', 'Name'
         'Get-PgPlayground'      = , 'Name'
@@ -26,6 +27,7 @@ BeforeDiscovery {
         'Invoke-PgElection'     = 'ConfigFile', 'Confirm', 'Connection', 'Reason', 'WhatIf'
         'Invoke-PgFailover'     = 'AllowDataLoss', 'BlockerPolicy', 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Reason', 'Target', 'WhatIf'
         'Invoke-PgHandover'     = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'Name', 'Reason', 'Timeout', 'WhatIf'
+        'Invoke-PgMaintenance'  = 'ConfigFile', 'Confirm', 'Connection', 'DrainTimeout', 'Force', 'Name', 'Reason', 'ScriptBlock', 'Timeout', 'WaitForRestart', 'WhatIf', 'Writers'
         'Invoke-PgRoleAdjustment' = 'ConfigFile', 'Confirm', 'Connection', 'MaxSteps', 'Reason', 'WhatIf'
         'Measure-PgWriteGap'    = 'ConfigFile', 'Connection', 'PassThru', 'ScriptBlock', 'Uri', 'Writers'
         'New-PgClusterConfig'   = 'AgentPort', 'Confirm', 'EtcdEndpoint', 'Force', 'HttpPort', 'Name', 'Node', 'Option', 'Path', 'Pooler', 'WhatIf'
@@ -41,6 +43,7 @@ BeforeDiscovery {
         'Resume-PgCluster'      = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'WhatIf'
         'Resume-PgClusterNode'  = 'ConfigFile', 'Confirm', 'Connection', 'Name', 'WhatIf'
         'Resume-PgPooler'       = 'ConfigFile', 'Confirm', 'Connection', 'LeaseId', 'Name', 'PassThru', 'TimeoutSec', 'WhatIf'
+        'Select-PgCluster'      = , 'Connection'
         'Set-PgClusterNode'     = 'ConfigFile', 'Confirm', 'Connection', 'FailureDomain', 'Name', 'NoFailover', 'Reason', 'Weight', 'WhatIf'
         'Start-PgSwitchover'    = 'ConfigFile', 'Confirm', 'Connection', 'Limit', 'Reason', 'Rollback', 'SourceUri', 'TargetUri', 'Wait', 'WhatIf'
         'Stop-PgDaemon'         = 'ConfigFile', 'Confirm', 'Connection', 'Drain', 'DrainTimeoutSec', 'Name', 'TimeoutSec', 'WhatIf'
@@ -48,7 +51,7 @@ BeforeDiscovery {
         'Suspend-PgCluster'     = 'ConfigFile', 'Confirm', 'Connection', 'Duration', 'Force', 'Reason', 'WhatIf'
         'Suspend-PgClusterNode' = 'ConfigFile', 'Confirm', 'Connection', 'Drain', 'DrainTimeout', 'For', 'Force', 'Name', 'Reason', 'WhatIf'
         'Suspend-PgPooler'      = 'ConfigFile', 'Confirm', 'Connection', 'ExpirySec', 'Name', 'PassThru', 'TimeoutSec', 'WhatIf'
-        'Test-PgCluster'        = 'ConfigFile', 'Connection', 'Detailed'
+        'Test-PgCluster'        = 'AsPester', 'ConfigFile', 'Connection', 'Detailed'
         'Test-PgDaemonUpgrade'  = 'ConfigFile', 'Connection', 'Name'
         'Test-PgDurability'     = 'ConfigFile', 'Connection', 'Survive'
         'Test-PgFailover'       = 'AllowDataLoss', 'BlockerPolicy', 'ConfigFile', 'Connection', 'Detailed', 'Force', 'Target'
@@ -179,7 +182,7 @@ Describe 'Cmdlets that change something' {
             $attribute = $cmdlet.ImplementingType.GetCustomAttributes([Management.Automation.CmdletAttribute], $false)[0]
             if ($attribute.ConfirmImpact -eq 'High') { $cmdlet.Name }
         }
-        $impact | Sort-Object | Should -Be 'Complete-PgSwitchover', 'Initialize-PgCluster', 'Invoke-PgElection', 'Invoke-PgFailover', 'Remove-PgClusterNode', 'Start-PgSwitchover'
+        $impact | Sort-Object | Should -Be 'Complete-PgSwitchover', 'Initialize-PgCluster', 'Invoke-PgElection', 'Invoke-PgFailover', 'Invoke-PgMaintenance', 'Remove-PgClusterNode', 'Start-PgSwitchover'
     }
 }
 
@@ -242,7 +245,7 @@ Describe 'The views' {
         }
     }
 
-    It 'has a table of four to six columns for <_>' -ForEach 'ClusterNode', 'ClusterSummary', 'PoolerInfo', 'OperationReport', 'StepReport', 'PlanStep', 'PreflightCheck',
+    It 'has a table of three to eight columns for <_>' -ForEach 'ClusterNode', 'ClusterSummary', 'PoolerInfo', 'OperationReport', 'StepReport', 'PlanStep', 'PreflightCheck',
         'CandidateVerdict', 'PrimaryChange', 'ClusterEvent', 'WriteGapReport', 'PlaygroundInfo', 'PgClusterSession', 'SwitchoverStatus', 'SwitchoverOperation', 'SwitchoverLogEntry',
         'SwitchoverNodeStatus', 'NodeHealth', 'NodeVote', 'QuorumStatus', 'QuorumVoter', 'SyncedNode',
         'DurabilityVerdict', 'RepairPlan', 'NodeSuspension', 'ClientSession', 'RoleChange', 'RoleVerdict', 'RoleMember' {
@@ -251,8 +254,8 @@ Describe 'The views' {
         $view = @($formats.Configuration.ViewDefinitions.View | Where-Object { $_.ViewSelectedBy.TypeName -eq "PgCluster.$name" -and $_.TableControl })
         $view.Count | Should -Be 1
         $headers = @($view.TableControl.TableHeaders.TableColumnHeader)
-        $headers.Count | Should -BeGreaterOrEqual 4
-        $headers.Count | Should -BeLessOrEqual 6
+        $headers.Count | Should -BeGreaterOrEqual 3
+        $headers.Count | Should -BeLessOrEqual 8
         @($view.TableControl.TableRowEntries.TableRowEntry.TableColumnItems.TableColumnItem).Count | Should -Be $headers.Count
     }
 
@@ -268,7 +271,7 @@ Describe 'The views' {
             $type | Should -Not -BeNullOrEmpty -Because $view.ViewSelectedBy.TypeName
             $used = @($view.SelectNodes('.//PropertyName').InnerText) + @([regex]::Matches($view.InnerXml, '\$_\.(\w+)').ForEach({ $_.Groups[1].Value }))
             foreach ($property in $used | Where-Object { $_ }) {
-                $known = @($type.GetProperties().Name) + 'Status', 'Name', 'ToString'
+                $known = @($type.GetProperties().Name) + 'Status', 'Name', 'ToString', 'PSObject' + @(if ($type -eq [PgCluster.PreflightCheck]) { 'Cluster' })
                 $known | Should -Contain $property -Because "the view of $type shows it"
             }
         }
@@ -294,8 +297,8 @@ Describe 'The views' {
 
     It 'shows operations as lines with Format-Table' {
         $lines = ($report | Format-Table | Out-String).Trim() -split "`n"
-        $lines.Count | Should -Be 3
-        $lines[2] | Should -Match 'failover\s+RolledBack\s+pg01\s+pg01\s+1\.500'
+        $lines[0] | Should -Match 'Cluster: demo'
+        $lines[-1] | Should -Match 'failover\s+RolledBack\s+pg01\s+pg01\s+1\.500 me@here: a try'
     }
 
     It 'shows nodes and poolers' {

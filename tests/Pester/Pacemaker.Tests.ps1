@@ -64,6 +64,13 @@ Describe 'A cluster under Pacemaker' -Tag Cluster -Skip:(-not $possible) {
         Wait-Calm
     }
 
+    It 'has the server of a node stopped during its maintenance, and started afterwards' {
+        $node = Get-PgClusterNode | Where-Object Role -EQ 'Standby' | Where-Object SyncState -NE 'Sync'
+        $done = Invoke-PgMaintenance $node.Name { ($_ | Get-PgClusterNode).State } -Timeout 4m -Confirm:$false
+        $done.Output[0] | Should -Not -Be 'Running'
+        ($node | Get-PgClusterNode).State | Should -Be 'Running'
+    }
+
     It 'says of what would go behind its back that it is not supported' {
         (Get-ErrorOf { Restart-PgClusterNode pg01 -Confirm:$false }).FullyQualifiedErrorId | Should -Be 'NotSupportedHere,PgCluster.Commands.RestartPgClusterNodeCommand'
         (Get-ErrorOf { Invoke-PgElection -Confirm:$false }).FullyQualifiedErrorId | Should -Be 'NotSupportedHere,PgCluster.Commands.InvokePgElectionCommand'

@@ -12,7 +12,7 @@ internal static class NodesCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
-            var nodes = await cluster.GetNodesAsync(cancellationToken);
+            var (nodes, suspension) = await cluster.GetNodesAndSuspensionAsync(cancellationToken);
             if (parsed.GetValue(ConfigurationOptions.Json))
             {
                 Output.Json(nodes, OutputJson.Indented.Nodes);
@@ -20,6 +20,10 @@ internal static class NodesCommand
             else
             {
                 Show(nodes);
+                if (suspension is not null)
+                {
+                    Console.Error.WriteLine($"warning: automatic failover is {suspension}");
+                }
             }
 
             return ExitCodes.Done;

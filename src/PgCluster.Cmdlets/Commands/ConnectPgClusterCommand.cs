@@ -1,5 +1,6 @@
 using System.Collections;
 using System.Management.Automation;
+using PgCluster.Client;
 using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
@@ -13,9 +14,11 @@ public sealed class ConnectPgClusterCommand : AsyncPgCmdlet
     private RunspaceSessions _sessions = null!;
     private Dictionary<string, string> _overrides = [];
 
-    /// <summary>Configuration file of the cluster.</summary>
+    /// <summary>Configuration file of the cluster, or the name of a cluster in a configuration folder.</summary>
     [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
     [ValidateNotNullOrEmpty]
+    [Alias("FullName")]
+    [ArgumentCompleter(typeof(KnownClusterCompleter))]
     public string? ConfigFile { get; set; }
 
     /// <summary>PEM file of the CA of agents and proxies.</summary>
@@ -36,6 +39,7 @@ public sealed class ConnectPgClusterCommand : AsyncPgCmdlet
     /// <summary>Options that outrank environment and file, by their path.</summary>
     [Parameter]
     [ValidateNotNull]
+    [ArgumentCompleter(typeof(OptionCompleter))]
     public Hashtable? Option { get; set; }
 
     /// <inheritdoc/>
@@ -43,6 +47,11 @@ public sealed class ConnectPgClusterCommand : AsyncPgCmdlet
     {
         _sessions = RunspaceSessions.Current;
         _file = ConfigFile is null ? null : GetUnresolvedProviderPathFromPSPath(ConfigFile);
+        if (ConfigFile is { } name && !File.Exists(_file) && !name.AsSpan().ContainsAny('/', '\\') && !name.EndsWith(".toml", StringComparison.OrdinalIgnoreCase))
+        {
+            _file = ClusterCatalog.FileOf(name);
+        }
+
         _overrides = OptionTable.Read(Option);
         Add("tls.ca_file", TlsCaFile);
         Add("tls.cert_file", TlsCertFile);
@@ -52,9 +61,22 @@ public sealed class ConnectPgClusterCommand : AsyncPgCmdlet
     /// <inheritdoc/>
     protected override async Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
+        if (_file is null && !_overrides.ContainsKey("cluster.name") && !ClusterConfiguration.IsInEnvironment)
+        {
+            throw new PgClusterException(Reason.InvalidConfiguration, "No cluster name or configuration file was given.")
+            {
+                Remedy = "Run Connect-PgCluster with a name or a file, or set PGCLUSTER_CONFIG_FILE. New-PgClusterConfig writes a file; New-PgPlayground makes a cluster to try.",
+            };
+        }
+
         var session = PgClusterSession.Open(_file, _overrides);
         _sessions.Add(session);
         pipeline.Verbose($"Opened cluster '{session.Cluster}' from {session.ConfigFile ?? "the environment"}: nodes {string.Join(", ", session.Nodes)}.");
+        if (session is { Nodes: [], ConfigFile: { } file })
+        {
+            pipeline.Warning($"{file} names no nodes: add a [[nodes]] table for each PostgreSQL server.");
+        }
+
         await pipeline.WriteAsync(session);
     }
 

@@ -13,14 +13,15 @@ public abstract class DaemonCmdlet : ClusterCmdlet
         var (all, silent) = await Cluster.GetDaemonsAsync(cancellationToken);
         foreach (var error in silent)
         {
-            pipeline.Warning($"What runs there is not known: {error.Message}");
+            pipeline.Warning($"Cannot list the daemons of a machine: {error.Message}");
         }
 
         var (found, missing) = NamePattern.Select(all, names, d => d.Name);
+        var others = all.Count == 0 ? "no daemon answers" : $"it has {string.Join(", ", all.Select(d => d.Name).Distinct())}";
         foreach (var name in missing)
         {
             await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(
-                PgCluster.Reason.InvalidArgument, $"Cluster '{Session.Cluster}' has no daemon '{name}'; it has {string.Join(", ", all.Select(d => d.Name).Distinct())}.") { Target = name }));
+                PgCluster.Reason.InvalidArgument, $"Cluster '{Session.Cluster}' has no daemon '{name}'; {others}.") { Target = name, Remedy = "List the daemons with Get-PgDaemon." }));
         }
 
         return found;

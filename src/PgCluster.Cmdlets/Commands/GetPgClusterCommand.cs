@@ -3,12 +3,120 @@ using PgCluster.Cmdlets;
 
 namespace PgCluster.Commands;
 
-/// <summary><c>Get-PgCluster</c>: the cluster at a glance.</summary>
+/// <summary><c>Get-PgCluster</c>: one cluster at a glance, or many, asked at the same time.</summary>
 [Cmdlet(VerbsCommon.Get, "PgCluster")]
 [OutputType(typeof(ClusterSummary))]
 public sealed class GetPgClusterCommand : ClusterCmdlet
 {
+    private const int ActivityId = 7311;
+
+    private readonly List<PgClusterSession> _chosen = [];
+    private IReadOnlyList<PgClusterSession> _open = [];
+
+    /// <summary>Names of clusters that are connected or have a file in a configuration folder, wildcards allowed. The worst comes first.</summary>
+    [Parameter(Position = 0)]
+    [ValidateNotNullOrEmpty]
+    [SupportsWildcards]
+    [ArgumentCompleter(typeof(KnownClusterCompleter))]
+    public string[]? Name { get; set; }
+
+    /// <summary>Clusters that are asked at the same time.</summary>
+    [Parameter]
+    [ValidateRange(1, 1024)]
+    public int ThrottleLimit { get; set; } = 64;
+
     /// <inheritdoc/>
-    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
-        await pipeline.WriteAsync(await Cluster.GetClusterAsync(cancellationToken));
+    private protected override bool GoesOnAfterError => true;
+
+    /// <inheritdoc/>
+    protected override void PrepareBegin()
+    {
+        base.PrepareBegin();
+        _open = RunspaceSessions.Current.Open;
+        if (Name is not null && (Connection is not null || ConfigFile is not null || MyInvocation.ExpectingInput))
+        {
+            throw new PgClusterException(Reason.InvalidArgument, "-Name cannot be combined with -Connection, -ConfigFile or pipeline input.") { Remedy = "Give only one of them." };
+        }
+    }
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        if (Name is null)
+        {
+            _chosen.Add(Session);
+            return;
+        }
+
+        foreach (var open in Name.SelectMany(Matches))
+        {
+            try
+            {
+                var session = open();
+                if (!_chosen.Exists(s => s.ConfigFile == session.ConfigFile && s.Cluster == session.Cluster))
+                {
+                    _chosen.Add(session);
+                }
+            }
+            catch (PgClusterException e)
+            {
+                await pipeline.WriteErrorAsync(ErrorTable.ToRecord(e));
+            }
+        }
+    }
+
+    /// <inheritdoc/>
+    protected override async Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var answers = new ClusterSummary?[_chosen.Count];
+        var asking = Parallel.ForAsync(0, answers.Length, new ParallelOptions { MaxDegreeOfParallelism = ThrottleLimit, CancellationToken = cancellationToken }, async (i, token) =>
+        {
+            var session = _chosen[i];
+            pipeline.Verbose($"Asking etcd and the agents of cluster '{session.Cluster}'.");
+            try
+            {
+                answers[i] = await session.Use().GetClusterAsync(token);
+            }
+            catch (PgClusterException e) when (Name is not null || answers.Length > 1)
+            {
+                await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(e.Reason, $"Cluster '{session.Cluster}': {e.Message}", e) { Target = session.Cluster }));
+            }
+        });
+        while (await Task.WhenAny(asking, Task.Delay(TimeSpan.FromSeconds(1), CancellationToken.None)) != asking)
+        {
+            pipeline.Progress(new ProgressRecord(ActivityId, "Asking etcd and the agents", $"Waiting for {string.Join(", ", _chosen.Where((_, i) => answers[i] is null))}"));
+        }
+
+        await asking;
+        var found = answers.OfType<ClusterSummary>();
+        foreach (var cluster in Name is null ? found : found.OrderByDescending(Trouble).ThenBy(c => c.Name, StringComparer.OrdinalIgnoreCase))
+        {
+            await pipeline.WriteAsync(cluster);
+        }
+    }
+
+    private static (bool, bool, int, bool, bool, int) Trouble(ClusterSummary c) =>
+        (c.Primary is null, !c.Quorum, c.Nodes - c.NodesRunning, c.PoolersPaused > 0, c.Suspension is not null, c.SuspendedNodes.Count);
+
+    /// <summary>How to get a session of each cluster that a name means. An open one goes first: it may have options that its file lacks.</summary>
+    private IEnumerable<Func<PgClusterSession>> Matches(string name)
+    {
+        var pattern = new WildcardPattern(name, WildcardOptions.IgnoreCase | WildcardOptions.CultureInvariant);
+        var connected = _open.Where(s => pattern.IsMatch(s.Cluster));
+        if (!WildcardPattern.ContainsWildcardCharacters(name))
+        {
+            yield return () => connected.FirstOrDefault() ?? OpenOwn(ClusterCatalog.FileOf(name));
+            yield break;
+        }
+
+        foreach (var session in connected)
+        {
+            yield return () => session;
+        }
+
+        foreach (var known in ClusterCatalog.Read().Where(k => pattern.IsMatch(k.Name) || pattern.IsMatch(k.FileName)))
+        {
+            yield return () => _open.FirstOrDefault(s => s.ConfigFile == known.File) ?? OpenOwn(known.File);
+        }
+    }
 }

@@ -20,11 +20,13 @@ public sealed class GetPgClusterHistoryCommand : ClusterCmdlet
     /// <summary>Only so many from the beginning: the newest.</summary>
     [Parameter(ParameterSetName = RangeSet)]
     [ValidateRange(0, int.MaxValue)]
+    [Alias("Newest")]
     public int? First { get; set; }
 
     /// <summary>Only so many from the end: the oldest.</summary>
     [Parameter(ParameterSetName = RangeSet)]
     [ValidateRange(0, int.MaxValue)]
+    [Alias("Oldest")]
     public int? Last { get; set; }
 
     /// <inheritdoc/>

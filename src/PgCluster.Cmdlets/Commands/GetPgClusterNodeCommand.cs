@@ -20,16 +20,16 @@ public sealed class GetPgClusterNodeCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         pipeline.Verbose($"Asking the agents of cluster '{Session.Cluster}'.");
-        var (found, missing) = NamePattern.Select(await Cluster.GetNodesAsync(cancellationToken), NamesBelow(Name), n => n.Name);
+        var (nodes, suspension) = await Cluster.GetNodesAndSuspensionAsync(cancellationToken);
+        var (found, missing) = NamePattern.Select(nodes, NamesBelow(Name), n => n.Name);
         foreach (var node in found)
         {
-            await pipeline.WriteAsync(node);
+            await pipeline.WriteAsync(suspension is null ? node : Noted(node, "Failover", suspension.ToString()));
         }
 
         foreach (var name in missing)
         {
-            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(
-                PgCluster.Reason.NodeNotFound, $"Cluster '{Session.Cluster}' has no node '{name}'; it has {string.Join(", ", Session.Nodes)}.") { Target = name }));
+            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(NoSuchNode(name)));
         }
     }
 }

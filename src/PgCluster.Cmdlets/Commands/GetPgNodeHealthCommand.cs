@@ -28,8 +28,7 @@ public sealed class GetPgNodeHealthCommand : ClusterCmdlet
 
         foreach (var name in missing)
         {
-            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(
-                PgCluster.Reason.NodeNotFound, $"Cluster '{Session.Cluster}' has no node '{name}'; it has {string.Join(", ", Session.Nodes)}.") { Target = name }));
+            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(NoSuchNode(name)));
         }
     }
 }

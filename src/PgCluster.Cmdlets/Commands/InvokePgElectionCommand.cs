@@ -32,7 +32,7 @@ public sealed class InvokePgElectionCommand : ClusterCmdlet
         if (outlook.Leader is { } leader)
         {
             throw new PgClusterException(
-                PgCluster.Reason.PlanStale, $"{leader} leads cluster '{outlook.Cluster}': there is nothing to elect. Invoke-PgFailover moves the primary.") { Target = leader };
+                PgCluster.Reason.PlanStale, $"{leader} leads cluster '{outlook.Cluster}': there is nothing to elect.") { Target = leader, Remedy = "To move the primary, run Invoke-PgFailover." };
         }
 
         if (outlook.Winner is null)

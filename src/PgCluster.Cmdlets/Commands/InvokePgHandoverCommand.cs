@@ -22,6 +22,7 @@ public sealed class InvokePgHandoverCommand : ClusterCmdlet
 
     /// <summary>How long all of it may take.</summary>
     [Parameter]
+    [Alias("TimeoutSec")]
     [Duration]
     public TimeSpan Timeout { get; set; } = TimeSpan.FromMinutes(1);
 

@@ -22,7 +22,17 @@ public sealed class InvokePgRoleAdjustmentCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var request = new RoleAdjustmentRequest { MaxSteps = MaxSteps ?? 0, PlanOnly = true, Why = Reason, Actor = Caller.Name };
-        var plan = await Cluster.AdjustRolesAsync(request, cancellationToken);
+        var cluster = Cluster;
+        RolePlan plan;
+        try
+        {
+            plan = await cluster.AdjustRolesAsync(request, cancellationToken);
+        }
+        catch (PgClusterException e) when (e.Reason == PgCluster.Reason.InvalidConfiguration)
+        {
+            throw new PgCmdletException(ErrorTable.ToRecord(e, remedy: "Change that option in the agents' configuration, or leave the roles as they are. Get-PgRolePlan shows a plan either way."));
+        }
+
         if (plan.Changes.Count == 0)
         {
             pipeline.Verbose($"The roles of cluster '{Cluster.Name}' are as asked for, or as near to that as its nodes allow.");

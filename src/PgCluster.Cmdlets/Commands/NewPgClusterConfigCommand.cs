@@ -48,6 +48,7 @@ public sealed class NewPgClusterConfigCommand : AsyncPgCmdlet
     /// <summary>Other options, by their path.</summary>
     [Parameter]
     [ValidateNotNull]
+    [ArgumentCompleter(typeof(OptionCompleter))]
     public Hashtable? Option { get; set; }
 
     /// <summary>File to write to; the text is returned when not given.</summary>
@@ -93,13 +94,13 @@ public sealed class NewPgClusterConfigCommand : AsyncPgCmdlet
         }
         catch (IOException e) when (!Force && File.Exists(_path))
         {
-            throw ErrorTable.Own(ErrorTable.FileExists, $"{_path} is there already.", _path, e);
+            throw ErrorTable.Own(ErrorTable.FileExists, $"{_path} already exists.", _path, e);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or NotSupportedException)
         {
             throw ErrorTable.Own(ErrorTable.FileNotWritten, $"{_path} was not written: {e.Message}", _path, e);
         }
 
-        await pipeline.WriteAsync(new FileInfo(_path));
+        await pipeline.WriteAsync(await pipeline.AskAsync(cmdlet => cmdlet.InvokeProvider.Item.Get([_path], force: true, literalPath: true)[0]));
     }
 }

@@ -39,6 +39,8 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
 
     /// <summary>Options of its configuration by path, as in the file: @{ 'leader.ttl' = '3s' }.</summary>
     [Parameter]
+    [Alias("Option")]
+    [ArgumentCompleter(typeof(OptionCompleter))]
     public Hashtable? Setting { get; set; }
 
     /// <summary>Seconds until everything has to answer; 60 when not given, with Pacemaker 240.</summary>

@@ -42,7 +42,8 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
             catch (PgClusterException e)
             {
                 _failed = true;
-                await pipeline.WriteErrorAsync(ErrorTable.ToRecord(e, pooler.Name));
+                var remedy = e.Reason == Reason.LockHeld && pooler.Lease is not null ? $"Wait until the pause ends, or end it with Resume-PgPooler {pooler.Name}." : null;
+                await pipeline.WriteErrorAsync(ErrorTable.ToRecord(e, pooler.Name, remedy));
             }
         }
     }

@@ -28,6 +28,7 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
 
     /// <summary>True: the node must never be promoted; false: it may.</summary>
     [Parameter]
+    [ArgumentCompleter(typeof(BooleanCompleter))]
     public bool? NoFailover { get; set; }
 
     /// <inheritdoc/>

@@ -36,10 +36,16 @@ public sealed class StopPgDaemonCommand : DaemonCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
+        // A daemon has to be stoppable also when etcd fails in the middle of this look.
+        var looking = Cluster.GetClusterAsync(cancellationToken);
+        await ((Task)looking).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var cluster = looking.IsCompletedSuccessfully ? await looking : null;
         foreach (var daemon in (await FindAsync(Name, pipeline, cancellationToken)).Where(d => d.State == DaemonState.Running))
         {
             var change = string.Create(CultureInfo.InvariantCulture, $"Stop daemon '{daemon.Name}' of cluster '{daemon.Cluster}' (pid {daemon.Pid} on {daemon.Machine}, {daemon.Connections} connections)");
-            if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Stop-PgDaemon")).Yes)
+            var leads = cluster is { Manager: "native", Suspension: null } && daemon.Name == $"supervise-{cluster.Primary}";
+            change += leads ? ". It is the primary's agent: unless it is back within leader.ttl, PostgreSQL is stopped there and another node has to take over" : "";
+            if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Stop-PgDaemon")).Yes || (leads && !await pipeline.ConfirmDisruptionAsync($"{change}\nContinue?")))
             {
                 continue;
             }

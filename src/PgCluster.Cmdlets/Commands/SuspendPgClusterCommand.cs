@@ -12,6 +12,7 @@ public sealed class SuspendPgClusterCommand : ClusterCmdlet
     /// <summary>For how long; it ends by itself then.</summary>
     [Parameter(Mandatory = true, Position = 0)]
     [Duration]
+    [ArgumentCompleter(typeof(DurationCompleter))]
     public TimeSpan Duration { get; set; }
 
     /// <summary>Why; others are told.</summary>

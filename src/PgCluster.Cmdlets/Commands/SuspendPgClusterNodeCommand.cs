@@ -23,6 +23,7 @@ public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
 
     /// <summary>For how long; it ends by itself then. Without it only Resume-PgClusterNode ends it.</summary>
     [Parameter]
+    [Alias("Duration")]
     [Duration]
     public TimeSpan? For { get; set; }
 
@@ -32,6 +33,7 @@ public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
 
     /// <summary>How long to wait for the sessions.</summary>
     [Parameter]
+    [Alias("DrainTimeoutSec")]
     [Duration]
     public TimeSpan DrainTimeout { get; set; } = TimeSpan.FromMinutes(1);
 

@@ -38,20 +38,18 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
     public SwitchParameter PassThru { get; set; }
 
     /// <inheritdoc/>
-    protected override void PrepareBegin()
-    {
-        base.PrepareBegin();
-        if (TimeoutSec >= ExpirySec)
-        {
-            throw new PgClusterException(Reason.InvalidArgument, string.Create(
-                CultureInfo.InvariantCulture,
-                $"-TimeoutSec {TimeoutSec} has to be less than -ExpirySec {ExpirySec}: the pause would end before it is complete.")) { Target = nameof(TimeoutSec) };
-        }
-    }
-
-    /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
+        if (TimeoutSec >= (ExpirySec ?? Cluster.PauseExpiry.TotalSeconds))
+        {
+            var expiry = ExpirySec is null ? $"failover.pause_expiry ({DurationText.Format(Cluster.PauseExpiry)})" : $"-ExpirySec {ExpirySec}";
+            throw new PgClusterException(Reason.InvalidArgument, $"-TimeoutSec {TimeoutSec} has to be less than {expiry}: the pause would end before it is complete.")
+            {
+                Target = nameof(TimeoutSec),
+                Remedy = "Give a shorter -TimeoutSec or a longer -ExpirySec.",
+            };
+        }
+
         if (!_chosen.TryGetValue(Session, out var chosen))
         {
             _chosen[Session] = chosen = [];

@@ -5,23 +5,45 @@ using PgCluster.Cmdlets;
 namespace PgCluster.Commands;
 
 /// <summary><c>Test-PgCluster</c>: whether the cluster is sound, and with -Detailed every check. Changes nothing.</summary>
-[Cmdlet(VerbsDiagnostic.Test, "PgCluster")]
-[OutputType(typeof(bool), typeof(PreflightCheck))]
+[Cmdlet(VerbsDiagnostic.Test, "PgCluster", DefaultParameterSetName = "Checks")]
+[OutputType(typeof(bool), typeof(PreflightCheck), typeof(PSObject))]
 public sealed class TestPgClusterCommand : ClusterCmdlet
 {
     /// <summary>Return every check instead of true or false.</summary>
-    [Parameter]
+    [Parameter(ParameterSetName = "Checks")]
     public SwitchParameter Detailed { get; set; }
+
+    /// <summary>Return a container for Invoke-Pester, with one test for each check.</summary>
+    [Parameter(ParameterSetName = "Pester")]
+    public SwitchParameter AsPester { get; set; }
+
+    /// <inheritdoc/>
+    protected override void PrepareBegin()
+    {
+        base.PrepareBegin();
+        if (AsPester && InvokeCommand.InvokeScript("Get-Command New-PesterContainer -ErrorAction Ignore").Count == 0)
+        {
+            throw new PgClusterException(Reason.MissingProgram, "-AsPester needs the module Pester, version 5.1 or newer.") { Remedy = "Run Install-PSResource Pester." };
+        }
+    }
 
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var checks = await Cluster.CheckAsync(cancellationToken);
+        if (AsPester)
+        {
+            object[] arguments = [Path.GetFullPath("../PgCluster.Checks.ps1", ModuleFiles.Bin), Session.Cluster, checks];
+            await pipeline.WriteAsync(await pipeline.AskAsync(cmdlet => cmdlet.InvokeCommand.InvokeScript(
+                "New-PesterContainer -Path $args[0] -Data @{ Cluster = $args[1]; Checks = $args[2] }", arguments)[0]));
+            return;
+        }
+
         if (Detailed)
         {
             foreach (var check in checks)
             {
-                await pipeline.WriteAsync(check);
+                await pipeline.WriteAsync(Noted(check, "Cluster", Session.Cluster));
             }
 
             return;

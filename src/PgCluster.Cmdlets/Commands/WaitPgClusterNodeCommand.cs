@@ -28,6 +28,7 @@ public sealed class WaitPgClusterNodeCommand : ClusterCmdlet
 
     /// <summary>How long.</summary>
     [Parameter]
+    [Alias("TimeoutSec")]
     [Duration]
     public TimeSpan Timeout { get; set; } = TimeSpan.FromMinutes(5);
 
@@ -41,12 +42,7 @@ public sealed class WaitPgClusterNodeCommand : ClusterCmdlet
             return;
         }
 
-        var (found, missing) = NamePattern.Select(await Cluster.GetNodeNamesAsync(cancellationToken), names, n => n);
-        if (missing is [var unknown, ..])
-        {
-            throw new PgClusterException(Reason.NodeNotFound, $"Cluster '{session.Cluster}' has no node '{unknown}'; it has {string.Join(", ", session.Nodes)}.") { Target = unknown };
-        }
-
+        var found = await NodesNamedAsync(names, cancellationToken);
         if (!_chosen.TryGetValue(session, out var chosen))
         {
             _chosen[session] = chosen = new HashSet<string>(StringComparer.Ordinal);

@@ -4,6 +4,6 @@ namespace PgCluster.Cmdlets;
 public sealed class DaemonCompleter : NameCompleter
 {
     /// <inheritdoc/>
-    private protected override IEnumerable<string> Names(RunspaceSessions state, PgClusterSession? session) =>
-        session is null ? [] : [.. session.Nodes.Select(n => $"supervise-{n}"), .. session.KnownPoolers.Select(p => $"proxy-{p}")];
+    private protected override IEnumerable<string> Names(RunspaceSessions state, ClusterNames cluster) =>
+        [.. cluster().Nodes.Select(n => $"supervise-{n}"), .. cluster().Poolers.Select(p => $"proxy-{p}")];
 }

@@ -1,10 +1,11 @@
 using System.Collections;
 using System.Management.Automation;
 using System.Management.Automation.Language;
+using PgCluster.Client;
 
 namespace PgCluster.Cmdlets;
 
-/// <summary>Completes names from what this runspace has seen. Never asks anybody, never throws.</summary>
+/// <summary>Completes names from what this runspace has seen, or from a configuration file. Never asks anybody, never throws.</summary>
 public abstract class NameCompleter : IArgumentCompleter
 {
     /// <inheritdoc/>
@@ -21,11 +22,16 @@ public abstract class NameCompleter : IArgumentCompleter
                 string name => RunspaceSessions.Current.Open.FirstOrDefault(s => string.Equals(s.Cluster, name, StringComparison.OrdinalIgnoreCase)),
                 _ => null,
             };
-            return [.. Names(RunspaceSessions.Current, session ?? RunspaceSessions.Current.Default)
+            var file = fakeBoundParameters?[nameof(ClusterCmdlet.ConfigFile)]?.ToString();
+            session ??= file is null ? RunspaceSessions.Current.Default : null;
+            CompletionResult[] found = [.. Names(RunspaceSessions.Current, () => session is null ? Read(file) : (session.Nodes, session.KnownPoolers))
                 .Where(n => n.StartsWith(typed, StringComparison.OrdinalIgnoreCase))
                 .Distinct(StringComparer.Ordinal)
                 .Order(StringComparer.OrdinalIgnoreCase)
                 .Select(n => new CompletionResult(Quote(n), n, CompletionResultType.ParameterValue, n))];
+
+            // Only after null does PowerShell offer files.
+            return found is [] && parameterName == nameof(ClusterCmdlet.ConfigFile) ? null! : found;
         }
 #pragma warning disable CA1031 // An error while somebody types would be shown in the middle of the line.
         catch (Exception)
@@ -35,8 +41,19 @@ public abstract class NameCompleter : IArgumentCompleter
         }
     }
 
+    /// <summary>The names in the cluster that the command would use; throws when there is none.</summary>
+    private protected delegate (IEnumerable<string> Nodes, IEnumerable<string> Poolers) ClusterNames();
+
     /// <summary>The names to choose from.</summary>
-    private protected abstract IEnumerable<string> Names(RunspaceSessions state, PgClusterSession? session);
+    private protected abstract IEnumerable<string> Names(RunspaceSessions state, ClusterNames cluster);
+
+    private static (IEnumerable<string> Nodes, IEnumerable<string> Poolers) Read(string? file)
+    {
+        var (_, nodes, poolers) = ClusterConfiguration.ReadNames(file is null
+            ? Environment.GetEnvironmentVariable(ClusterConfiguration.FileVariable) ?? ""
+            : new SessionState().Path.GetUnresolvedProviderPathFromPSPath(file));
+        return (nodes, poolers);
+    }
 
     private static string Quote(string name) => name.All(c => char.IsAsciiLetterOrDigit(c) || c is '_' or '.' or '-') && !name.StartsWith('-')
         ? name

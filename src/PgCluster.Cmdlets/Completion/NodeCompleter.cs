@@ -4,5 +4,5 @@ namespace PgCluster.Cmdlets;
 public sealed class NodeCompleter : NameCompleter
 {
     /// <inheritdoc/>
-    private protected override IEnumerable<string> Names(RunspaceSessions state, PgClusterSession? session) => session?.Nodes ?? [];
+    private protected override IEnumerable<string> Names(RunspaceSessions state, ClusterNames cluster) => cluster().Nodes;
 }

@@ -6,7 +6,7 @@ namespace PgCluster.Cmdlets;
 public sealed class PlaygroundCompleter : NameCompleter
 {
     /// <inheritdoc/>
-    private protected override IEnumerable<string> Names(RunspaceSessions state, PgClusterSession? session)
+    private protected override IEnumerable<string> Names(RunspaceSessions state, ClusterNames cluster)
     {
         try
         {

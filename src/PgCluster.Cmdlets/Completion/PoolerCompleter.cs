@@ -4,5 +4,5 @@ namespace PgCluster.Cmdlets;
 public sealed class PoolerCompleter : NameCompleter
 {
     /// <inheritdoc/>
-    private protected override IEnumerable<string> Names(RunspaceSessions state, PgClusterSession? session) => session?.KnownPoolers ?? [];
+    private protected override IEnumerable<string> Names(RunspaceSessions state, ClusterNames cluster) => cluster().Poolers;
 }

@@ -4,5 +4,5 @@ namespace PgCluster.Cmdlets;
 public sealed class SessionCompleter : NameCompleter
 {
     /// <inheritdoc/>
-    private protected override IEnumerable<string> Names(RunspaceSessions state, PgClusterSession? session) => state.Open.Select(s => s.Cluster);
+    private protected override IEnumerable<string> Names(RunspaceSessions state, ClusterNames cluster) => state.Open.Select(s => s.Cluster);
 }

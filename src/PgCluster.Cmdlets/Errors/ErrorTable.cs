@@ -59,7 +59,7 @@ public static class ErrorTable
             "Check the user, its password file and roles, and that the certificate is of the cluster's CA."),
         Reason.LockHeld => new(
             "LockHeld", ErrorCategory.ResourceBusy,
-            "Somebody else is at work: wait, or ask them. Get-PgCluster shows who holds the lock and who has suspended the cluster; a lock left behind ends with its lease."),
+            "Somebody else is working on the cluster: wait, or ask them. Get-PgCluster shows who holds the lock and who has suspended the cluster; a lock left behind ends with its lease."),
         Reason.LockLost => new(
             "LockLost", ErrorCategory.OperationStopped,
             "The connection to etcd was gone for too long. Look at Get-PgClusterNode and Get-PgPooler, then try again."),
@@ -99,7 +99,7 @@ public static class ErrorTable
             "Choose another -Target, or none; (Test-PgFailover -Detailed).Candidates says who may take over."),
         Reason.PreflightFailed => new(
             "PreflightFailed", ErrorCategory.InvalidOperation,
-            "Do what the message says. (Test-PgFailover -Detailed).Checks or (Test-PgSwitchover -Detailed).Checks shows each check with its evidence and remedy."),
+            "Nothing was changed. Correct what the message names, then run <cmdlet> again."),
         Reason.PlanStale => new(
             "PlanStale", ErrorCategory.InvalidOperation, "The cluster changed meanwhile. Look at Get-PgClusterNode and run the command again."),
         Reason.StepTimeout => new(
@@ -138,9 +138,9 @@ public static class ErrorTable
             "StaleDatabase", ErrorCategory.InvalidOperation,
             "Connect to the database that the application was switched to; Get-PgSwitchover names it."),
         Reason.SwitchoverCalledOff => new(
-            "SwitchoverCalledOff", ErrorCategory.OperationStopped, "Get-PgSwitchoverLog says who called it off and why; Start-PgSwitchover goes on with what was copied."),
+            "SwitchoverCalledOff", ErrorCategory.OperationStopped, "Get-PgSwitchoverLog says who cancelled it and why; Start-PgSwitchover goes on with what was copied."),
         Reason.VerificationFailed => new(
-            "VerificationFailed", ErrorCategory.InvalidResult, "Nothing was flipped. Find who writes to the target, then Reset-PgSwitchover and begin anew."),
+            "VerificationFailed", ErrorCategory.InvalidResult, "Nothing was flipped. Find who writes to the target, then Reset-PgSwitchover and start again."),
         Reason.SchemaChanged => new(
             "SchemaChanged", ErrorCategory.InvalidOperation, "Nothing was flipped. Hold migrations back during a switchover; Test-PgSwitchover -Verbose says how to go on."),
         Reason.DataRejected => new(
@@ -156,7 +156,7 @@ public static class ErrorTable
             "The message says of each node what it lacks; see Get-PgClusterNode and Get-PgNodeHealth, or wait longer with -Timeout."),
         Reason.NotInitialized => new(
             "NotInitialized", ErrorCategory.InvalidOperation,
-            "Initialize-PgCluster -WhatIf says what it would do and what keeps it from doing so; Initialize-PgCluster takes the cluster under management."),
+            "Initialize-PgCluster -WhatIf says what it would do and what keeps it from doing so; Initialize-PgCluster puts the cluster under management."),
         Reason.ForeignAgent => new(
             "ForeignAgent", ErrorCategory.NotImplemented,
             "Replace pgsql-cluster-manager's agent on that node: stop pgcm supervise there and start pgcluster supervise."),
@@ -167,20 +167,27 @@ public static class ErrorTable
     };
 
     /// <summary>An exception as PowerShell's error record.</summary>
-    internal static ErrorRecord ToRecord(Exception exception, object? target = null) => exception switch
+    internal static ErrorRecord ToRecord(Exception exception, object? target = null, string? remedy = null) => exception switch
     {
         PgCmdletException own => own.Record,
-        PgClusterException known => Record(Of(known.Reason), known, known.Report ?? (object?)known.Target ?? target),
+        PgClusterException known => Record(Of(known.Reason), known, known.Report ?? (object?)known.Target ?? target, remedy ?? known.Remedy),
         OperationCanceledException or TimeoutException => Record(Of(Reason.StepTimeout), exception, target),
         _ => Record(Of(Reason.Internal), exception, target),
     };
+
+    /// <summary>The record, with the name of the cmdlet that writes it in its advice.</summary>
+    internal static ErrorRecord For(this ErrorRecord record, PSCmdlet cmdlet)
+    {
+        record.ErrorDetails?.RecommendedAction = record.ErrorDetails.RecommendedAction.Replace("<cmdlet>", cmdlet.MyInvocation.MyCommand.Name, StringComparison.Ordinal);
+        return record;
+    }
 
     /// <summary>An error that has no reason: one of the cmdlets themselves.</summary>
     internal static PgCmdletException Own(ErrorEntry entry, string message, object? target = null, Exception? inner = null) =>
         new(Record(entry, new InvalidOperationException(message, inner), target));
 
-    private static ErrorRecord Record(ErrorEntry entry, Exception exception, object? target) => new(exception, entry.Id, entry.Category, target)
+    private static ErrorRecord Record(ErrorEntry entry, Exception exception, object? target, string? remedy = null) => new(exception, entry.Id, entry.Category, target)
     {
-        ErrorDetails = new ErrorDetails(exception.Message) { RecommendedAction = entry.RecommendedAction },
+        ErrorDetails = new ErrorDetails(exception.Message) { RecommendedAction = string.IsNullOrEmpty(remedy) ? entry.RecommendedAction : VisibleText.Of(remedy) },
     };
 }

@@ -9,6 +9,7 @@ namespace PgCluster.Cmdlets;
 public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
 {
     private readonly CancellationTokenSource _stop = new();
+    private bool _hasEnded;
 
     /// <summary>Cancelled by Ctrl+C and whatever else stops the pipeline.</summary>
     protected CancellationToken StopToken => _stop.Token;
@@ -42,21 +43,13 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
     protected virtual ValueTask CloseAsync() => ValueTask.CompletedTask;
 
     /// <inheritdoc/>
-    protected sealed override void BeginProcessing()
-    {
-        Guard(PrepareBegin);
-        Run(BeginAsync);
-    }
+    protected sealed override void BeginProcessing() => Run(PrepareBegin, BeginAsync);
 
     /// <inheritdoc/>
-    protected sealed override void ProcessRecord()
-    {
-        Guard(PrepareProcess);
-        Run(ProcessAsync);
-    }
+    protected sealed override void ProcessRecord() => Run(PrepareProcess, ProcessAsync);
 
     /// <inheritdoc/>
-    protected sealed override void EndProcessing() => Run(EndAsync);
+    protected sealed override void EndProcessing() => Run(null, EndAsync);
 
     /// <inheritdoc/>
     protected sealed override void StopProcessing()
@@ -91,24 +84,41 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
         }
     }
 
-    private void Guard(Action prepare)
+    /// <summary>
+    /// Ends the cmdlet with an error. PowerShell ignores -ErrorAction for such errors, so a cmdlet that only reads honours it here.
+    /// The others do not: the next line of a script counts on what they do.
+    /// </summary>
+    private void Fail(ErrorRecord error)
     {
-        try
+        _hasEnded = true;
+        if (MyInvocation.MyCommand is CmdletInfo { Verb: "Get" or "Test" or "Wait" or "Watch" or "Show" or "Export" or "Disconnect" }
+            && MyInvocation.BoundParameters.GetValueOrDefault("ErrorAction") is ActionPreference.SilentlyContinue or ActionPreference.Ignore)
         {
-            prepare();
+            WriteError(error.For(this));
         }
-        catch (PgClusterException e)
+        else
         {
-            ThrowTerminatingError(ErrorTable.ToRecord(e));
-        }
-        catch (PgCmdletException e)
-        {
-            ThrowTerminatingError(e.Record);
+            ThrowTerminatingError(error.For(this));
         }
     }
 
-    private void Run(Func<CmdletPipeline, CancellationToken, Task> work)
+    private void Run(Action? prepare, Func<CmdletPipeline, CancellationToken, Task> work)
     {
+        if (_hasEnded)
+        {
+            return;
+        }
+
+        try
+        {
+            prepare?.Invoke();
+        }
+        catch (Exception e) when (e is PgClusterException or PgCmdletException)
+        {
+            Fail(ErrorTable.ToRecord(e));
+            return;
+        }
+
         if (_stop.IsCancellationRequested)
         {
             throw new PipelineStoppedException();
@@ -157,7 +167,7 @@ public abstract class AsyncPgCmdlet : PSCmdlet, IDisposable
 
         if (failure is not null)
         {
-            ThrowTerminatingError(failure);
+            Fail(failure);
         }
     }
 }

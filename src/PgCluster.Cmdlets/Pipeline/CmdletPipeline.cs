@@ -47,11 +47,20 @@ public sealed class CmdletPipeline : IDisposable
 
     /// <summary>Writes an object; waits while <see cref="Capacity"/> of them are not taken yet. Dropped when the cmdlet is over.</summary>
     /// <exception cref="OperationCanceledException">The cmdlet was stopped.</exception>
-    public Task WriteAsync(object value) => WriteBoundedAsync(cmdlet => cmdlet.WriteObject(value, enumerateCollection: false));
+    public Task WriteAsync(object value) => WriteBoundedAsync(cmdlet =>
+    {
+        if (value is OperationReport)
+        {
+            // A bar that is still shown would be drawn again for each line of the report.
+            CompleteProgress(cmdlet);
+        }
+
+        cmdlet.WriteObject(value, enumerateCollection: false);
+    });
 
     /// <summary>Writes a non-terminating error; waits as <see cref="WriteAsync"/> does.</summary>
     /// <exception cref="OperationCanceledException">The cmdlet was stopped.</exception>
-    public Task WriteErrorAsync(ErrorRecord error) => WriteBoundedAsync(cmdlet => cmdlet.WriteError(error));
+    public Task WriteErrorAsync(ErrorRecord error) => WriteBoundedAsync(cmdlet => cmdlet.WriteError(error.For(cmdlet)));
 
     /// <summary>What is being done to whom.</summary>
     public void Verbose(string text) => Post(cmdlet => cmdlet.WriteVerbose(VisibleText.Of(text)));
@@ -159,6 +168,13 @@ public sealed class CmdletPipeline : IDisposable
             ErrorTable.NobodyToAsk, $"{description}: there is nobody to ask, as with -NonInteractive. Give -Confirm:$false to go on without a question.");
     }
 
+    /// <summary>
+    /// After ShouldProcess has said yes: asks a person before a change that clients feel and that loses nothing, such as a move of the primary.
+    /// Where nobody can answer it goes on, so that a scheduled script needs no -Confirm:$false.
+    /// </summary>
+    /// <param name="question">What is asked.</param>
+    public Task<bool> ConfirmDisruptionAsync(string question) => AskAsync(cmdlet => Question.AskIfAttended(cmdlet, VisibleText.Of(question)));
+
     /// <summary>ShouldContinue: a question that -Confirm:$false does not answer.</summary>
     /// <param name="query">The question.</param>
     /// <param name="caption">Its title.</param>
@@ -201,7 +217,8 @@ public sealed class CmdletPipeline : IDisposable
             ShowProgress(ref thrown);
         }
 
-        CompleteProgress(ref thrown);
+        // Also after an error: a bar that nobody takes away stays on the screen.
+        Try(CompleteProgress, ref thrown);
         return thrown;
     }
 
@@ -309,16 +326,20 @@ public sealed class CmdletPipeline : IDisposable
         }
     }
 
-    private void CompleteProgress(ref ExceptionDispatchInfo? thrown)
+    private void CompleteProgress(AsyncPgCmdlet cmdlet)
     {
+        lock (_gate)
+        {
+            _progress.Clear();
+        }
+
         foreach (var record in _shown.Values.Where(r => r.RecordType != ProgressRecordType.Completed))
         {
             // A new record: the one shown before may be kept by whoever collects them.
-            var over = new ProgressRecord(record.ActivityId, record.Activity, record.StatusDescription) { RecordType = ProgressRecordType.Completed };
-
-            // Also after an error: a bar that nobody takes away stays on the screen.
-            Try(cmdlet => cmdlet.WriteProgress(over), ref thrown);
+            cmdlet.WriteProgress(new ProgressRecord(record.ActivityId, record.Activity, record.StatusDescription) { RecordType = ProgressRecordType.Completed });
         }
+
+        _shown.Clear();
     }
 
     private readonly record struct Item(Action<AsyncPgCmdlet> Run, Action? Refuse, bool Always);

@@ -17,6 +17,26 @@ internal static class Question
     public static ConfirmImpact PreferenceOf(PSCmdlet cmdlet) =>
         LanguagePrimitives.TryConvertTo<ConfirmImpact>(cmdlet.GetVariableValue("ConfirmPreference"), out var preference) ? preference : ConfirmImpact.High;
 
+    /// <summary>Asks as a cmdlet of high impact does, unless ShouldProcess has asked already or nobody can answer; false when the answer is no.</summary>
+    public static bool AskIfAttended(PSCmdlet cmdlet, string question)
+    {
+        // A background job would block until somebody receives it, and its host cannot be told from that of a remote session.
+        if (Given(cmdlet, "Confirm") is not null || PreferenceOf(cmdlet) != ConfirmImpact.High || cmdlet.Host.Name == "ServerRemoteHost" || IsInVain(cmdlet, isSevere: true))
+        {
+            return true;
+        }
+
+        try
+        {
+            return cmdlet.ShouldContinue(question, cmdlet.MyInvocation.MyCommand.Name);
+        }
+        catch (Exception e) when (e is System.Management.Automation.Host.HostException or PSInvalidOperationException or NotImplementedException)
+        {
+            // That is how -NonInteractive and hosts without a user say so.
+            return true;
+        }
+    }
+
     private static bool IsAsked(PSCmdlet cmdlet, bool isSevere)
     {
         if (Given(cmdlet, "WhatIf") ?? LanguagePrimitives.IsTrue(cmdlet.GetVariableValue("WhatIfPreference")))

@@ -99,6 +99,37 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         _own.Clear();
     }
 
+    /// <summary>A session that is closed with the cmdlet.</summary>
+    private protected PgClusterSession OpenOwn(string file)
+    {
+        if (!_own.TryGetValue(file, out var session))
+        {
+            session = PgClusterSession.Open(file);
+            _own.Add(file, session);
+            _pipeline?.Verbose($"Opened cluster '{session.Cluster}' from {file} for this command.");
+        }
+
+        return session;
+    }
+
+    /// <summary>The nodes that <paramref name="names"/> match, as the cluster spells them; an exact name that matches none is thrown before any node is touched.</summary>
+    private protected async Task<List<string>> NodesNamedAsync(string[]? names, CancellationToken cancellationToken)
+    {
+        var (found, missing) = NamePattern.Select(await Cluster.GetNodeNamesAsync(cancellationToken), names, n => n);
+        return missing is [var unknown, ..] ? throw NoSuchNode(unknown) : found;
+    }
+
+    private protected PgClusterException NoSuchNode(string name) =>
+        new(Reason.NodeNotFound, $"Cluster '{Session.Cluster}' has no node '{name}'; it has {string.Join(", ", Session.Nodes)}.") { Target = name };
+
+    /// <summary>A row with one more property, for the heading of its view.</summary>
+    private protected static PSObject Noted(object row, string name, object value)
+    {
+        var noted = PSObject.AsPSObject(row);
+        noted.Properties.Add(new PSNoteProperty(name, value));
+        return noted;
+    }
+
     private PgClusterSession Resolve()
     {
         if (Connection is { } given)
@@ -117,14 +148,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
             throw ErrorTable.Own(ErrorTable.NotConnected, "No cluster is connected and none was named.");
         }
 
-        if (!_own.TryGetValue(file, out var session))
-        {
-            session = PgClusterSession.Open(file);
-            _own.Add(file, session);
-            _pipeline?.Verbose($"Opened cluster '{session.Cluster}' from {file} for this command.");
-        }
-
-        return _file is null ? Verified(session) : session;
+        return _file is null ? Verified(OpenOwn(file)) : OpenOwn(file);
     }
 
     private bool IsOfRecord(PgClusterSession? session) => _recordOf is null || string.Equals(session?.Cluster, _recordOf, StringComparison.OrdinalIgnoreCase);

@@ -49,6 +49,9 @@ public sealed class PgClusterSession
         }
     }
 
+    /// <summary>True when it is the default session of the runspace that asks.</summary>
+    public bool IsDefault => Cmdlets.RunspaceSessions.Current.Default == this;
+
     /// <summary>Names of the poolers seen so far, for completion.</summary>
     internal IReadOnlyList<string> KnownPoolers
     {

@@ -17,6 +17,6 @@ public sealed class SessionFromNameAttribute : ArgumentTransformationAttribute
         }
 
         return RunspaceSessions.Current.Open.FirstOrDefault(s => string.Equals(s.Cluster, name, StringComparison.OrdinalIgnoreCase))
-            ?? throw new ArgumentTransformationMetadataException($"No cluster '{name}' is connected in this runspace; Connect-PgCluster opens one.");
+            ?? throw new ArgumentTransformationMetadataException($"No cluster '{name}' is connected in this runspace; Connect-PgCluster opens one. Text that is piped in names a cluster: give nodes, poolers and daemons to -Name.");
     }
 }

@@ -102,9 +102,9 @@ public static class ConfigBinder
         var unknown = context.Sources.Flags.Keys.Where(path => !options.Exists(option => option.Path == path));
         foreach (var path in unknown.Order(StringComparer.Ordinal))
         {
-            var flag = "--" + path.Replace('.', '-').Replace('_', '-');
-            var problem = UnknownName("flag", flag, path.Split('.', '[')[0], options.Select(option => option.Flag!));
-            context.Problem(new(ConfigSource.Flag, flag, default), problem);
+            // The command line refuses unknown flags itself: this one was typed as a path.
+            var problem = UnknownName("option", path, path.Split('.', '[')[0], options.Select(option => option.Path));
+            context.Problem(new(ConfigSource.Flag, path, default), problem);
         }
     }
 

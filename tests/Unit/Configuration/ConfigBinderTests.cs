@@ -347,9 +347,9 @@ public sealed class ConfigBinderTests
         Assert.Equal("demo", ConfigTexts.Load("cluster.name = 'demo'", new() { [variable] = "nonsense" }).Config.Name);
 
     [Theory]
-    [InlineData("failover.pause_timout", "--failover-pause-timout: unknown flag; did you mean --failover-pause-timeout?")]
-    [InlineData("nodes.port", "--nodes-port: unknown flag; options of [[nodes]] can only stand in the file")]
-    [InlineData("x", "--x: unknown flag; expected the name of an option")]
+    [InlineData("failover.pause_timout", "failover.pause_timout: unknown option; did you mean failover.pause_timeout?")]
+    [InlineData("nodes.port", "nodes.port: unknown option; options of [[nodes]] can only stand in the file")]
+    [InlineData("x", "x: unknown option; expected the name of an option")]
     public void An_unknown_flag_is_refused(string path, string message) =>
         Assert.Equal([message], ConfigTexts.Problems("cluster.name = 'demo'", flags: new() { [path] = "5s" }));
 

@@ -1,0 +1,226 @@
+using PgCluster.Engine.Readiness;
+
+namespace PgCluster.Client;
+
+/// <summary>
+/// Work on nodes, one at a time: out of service, drain, work, wait, back into service. It holds the cluster's lock only while it drains a node,
+/// so the work may be an operation itself.
+/// </summary>
+/// <param name="cluster">The cluster.</param>
+/// <param name="names">The nodes, spelled as the cluster has them.</param>
+/// <param name="time">The clock.</param>
+public sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<string> names, TimeProvider time)
+{
+    private readonly HashSet<string> _left = [.. names];
+
+    /// <summary>How each node is taken out of service; its name is filled in.</summary>
+    public required NodeSuspensionRequest Suspension { get; init; }
+
+    /// <summary>The limit of each wait: 1 second to 7 days.</summary>
+    public required TimeSpan Timeout { get; init; }
+
+    /// <summary>A node is only back once its agent is a new process. A host that was told to reboot looks healthy for some more seconds.</summary>
+    public bool WaitsForRestart { get; init; }
+
+    /// <summary>Test writers on the clients' route; 0 for none.</summary>
+    public int Writers { get; init; }
+
+    /// <summary>Takes what a person has to know, also after the round was cancelled.</summary>
+    public required Action<string> Warn { get; init; }
+
+    /// <summary>Takes what is being done or waited for.</summary>
+    public required Action<string> Progress { get; init; }
+
+    /// <summary>What the round would do, as a sentence and as steps. Changes nothing.</summary>
+    /// <exception cref="PgClusterException">One of the nodes cannot be taken out of service.</exception>
+    public async Task<(string Change, IReadOnlyList<PlanStep> Steps)> PlanAsync(CancellationToken cancellationToken)
+    {
+        if (Timeout < TimeSpan.FromSeconds(1) || Timeout > ReadinessWait.Longest)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, $"The timeout has to be between 1 second and 7 days, not {Timeout:c}.");
+        }
+
+        var nodes = await LeftAsync(cancellationToken).ConfigureAwait(false);
+        List<PlanStep> steps = [];
+        foreach (var name in nodes.Select(n => n.Name))
+        {
+            var plan = await cluster.PlanNodeSuspensionAsync(Suspension with { Node = name }, cancellationToken).ConfigureAwait(false);
+            if (ClusterConnection.RefusalOf(plan) is { } refusal)
+            {
+                throw refusal;
+            }
+
+            foreach (var check in plan.Checks.Where(c => c.Status == CheckStatus.Warning))
+            {
+                Warn($"{check.Name}: {check.Evidence}{(check.Remedy.Length > 0 ? $" -- {check.Remedy}" : "")}");
+            }
+
+            steps.AddRange(
+            [
+                .. plan.Steps,
+                new(0, "work", "run the script block, without a time limit", name, 0, ""),
+                new(0, "wait", $"wait until {name} {(WaitsForRestart ? "has restarted and " : "")}replicates again", name, Timeout.TotalSeconds, ""),
+                new(0, "resume", $"put {name} back into service, and wait until it is ready", name, Timeout.TotalSeconds, ""),
+            ]);
+        }
+
+        var moves = nodes is [.., { Role: NodeRole.Primary } primary] ? $", and move the primary away from {primary.Name}" : "";
+        return (
+            $"Take {string.Join(", then ", nodes.Select(n => n.Name))} of cluster '{cluster.Name}' out of service and back{moves}: {Suspension.Why}",
+            [.. steps.Select((step, i) => step with { Number = i + 1 })]);
+    }
+
+    /// <summary>Runs the round.</summary>
+    /// <param name="work">The work on one node; fails by a <see cref="PgClusterException"/>.</param>
+    /// <param name="report">Takes the result of each node that was begun.</param>
+    /// <param name="cancellationToken">Ends the round; a node that is out of service stays so.</param>
+    /// <exception cref="PgClusterException">A node failed; those after it were not touched.</exception>
+    public async Task RunAsync(Func<ClusterNode, Task<IReadOnlyList<object>>> work, Func<NodeMaintenance, Task> report, CancellationToken cancellationToken)
+    {
+        // The order is made anew each time: roles change as nodes leave and return.
+        while (_left.Count > 0 && await LeftAsync(cancellationToken).ConfigureAwait(false) is [var node, ..])
+        {
+            _left.Remove(node.Name);
+            var meter = Writers > 0 ? await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = cluster.ClientUri, Writers = Writers }, cancellationToken).ConfigureAwait(false) : null;
+            try
+            {
+                var began = time.GetTimestamp();
+                var (result, failure) = await MaintainAsync(node, work, cancellationToken).ConfigureAwait(false);
+                result = result with { DurationSeconds = time.GetElapsedTime(began).TotalSeconds };
+                try
+                {
+                    result = result with { Clients = meter is null ? null : await meter.StopAsync(cancellationToken).ConfigureAwait(false) };
+                }
+                catch (PgClusterException e)
+                {
+                    failure ??= e;
+                }
+
+                await report(result).ConfigureAwait(false);
+                if (failure is not null)
+                {
+                    throw failure;
+                }
+            }
+            finally
+            {
+                await (meter?.DisposeAsync() ?? default).ConfigureAwait(false);
+                if (meter?.LeftBehind is { } table)
+                {
+                    Warn($"The table {table} of the measurement could not be dropped.");
+                }
+            }
+        }
+    }
+
+    private async Task<(NodeMaintenance Result, PgClusterException? Failure)> MaintainAsync(
+        ClusterNode node, Func<ClusterNode, Task<IReadOnlyList<object>>> work, CancellationToken cancellationToken)
+    {
+        var name = node.Name;
+        var result = new NodeMaintenance { Cluster = cluster.Name, Name = name };
+        var isOut = false;
+        try
+        {
+            var byPacemaker = (await cluster.GetClusterAsync(cancellationToken).ConfigureAwait(false)).Manager == "pacemaker";
+            var agent = WaitsForRestart
+                ? await AgentOfAsync(name, cancellationToken).ConfigureAwait(false) ?? throw new PgClusterException(Reason.AgentUnreachable, "its agent does not say when it started")
+                : default;
+            var drained = await DrainAsync(name, cancellationToken).ConfigureAwait(false);
+            result = result with { NewPrimary = drained.NewPrimary == drained.OldPrimary ? null : drained.NewPrimary, PausedSeconds = drained.PausedSeconds ?? 0 };
+            isOut = drained.Outcome == OperationOutcome.Succeeded;
+            cancellationToken.ThrowIfCancellationRequested();
+            if (!isOut)
+            {
+                var reason = drained.Outcome == OperationOutcome.NeedsOperator ? Reason.NeedsOperator : drained.ErrorReason ?? Reason.RolledBack;
+                throw new PgClusterException(reason, $"it was not drained: {drained.Error}") { Report = drained };
+            }
+
+            Progress($"{name}: running the script block");
+            result = result with { Output = await work(node).ConfigureAwait(false) };
+            if (WaitsForRestart)
+            {
+                await UntilAsync(
+                    name,
+                    async () => await AgentOfAsync(name, cancellationToken).ConfigureAwait(false) is { } now && now != agent ? null : new(Reason.NodeNotReady, "its agent has not restarted"),
+                    cancellationToken).ConfigureAwait(false);
+            }
+
+            // Pacemaker only starts the server of a node that is in service.
+            if (!byPacemaker)
+            {
+                await WaitAsync(NodeCondition.InRole).ConfigureAwait(false);
+            }
+
+            await cluster.ResumeNodeAsync(name, Suspension.Actor, cancellationToken).ConfigureAwait(false);
+            isOut = false;
+            await WaitAsync(NodeCondition.Ready).ConfigureAwait(false);
+            return (result, null);
+        }
+        catch (OperationCanceledException) when (isOut)
+        {
+            Warn($"The maintenance was stopped, and {name} stays out of service until Resume-PgClusterNode {name}.");
+            throw;
+        }
+        catch (PgClusterException e)
+        {
+            var untouched = _left.Count > 0 ? $" Not begun: {string.Join(", ", _left.Order(StringComparer.Ordinal))}." : "";
+            var message = $"The maintenance of '{cluster.Name}' stopped at {name}{(isOut ? ", which stays out of service" : "")}: {e.Message.TrimEnd('.')}.{untouched}";
+            var remedy = isOut ? $"Repair {name}, run Resume-PgClusterNode {name}, then Invoke-PgMaintenance for the remaining nodes." : e.Remedy;
+            return (result with { Error = e.Message }, new PgClusterException(e.Reason, message, e.InnerException) { Target = name, Report = e.Report, Remedy = remedy });
+        }
+
+        Task WaitAsync(NodeCondition condition) => cluster.WaitForNodesAsync([name], condition, Timeout, nodes => Progress(nodes[0].ToString()), cancellationToken);
+    }
+
+    private async Task<OperationReport> DrainAsync(string name, CancellationToken cancellationToken)
+    {
+        var request = Suspension with { Node = name };
+        OperationPlan plan = null!;
+
+        // The node before this one may still be catching up, or becoming synchronous again.
+        await UntilAsync(
+            name, async () => ClusterConnection.RefusalOf(plan = await cluster.PlanNodeSuspensionAsync(request, cancellationToken).ConfigureAwait(false)), cancellationToken).ConfigureAwait(false);
+        Progress($"{name}: draining");
+        var (report, suspension) = await cluster.RunNodeSuspensionAsync(plan, request, null, cancellationToken).ConfigureAwait(false);
+        foreach (var session in suspension?.Sessions ?? [])
+        {
+            Warn($"A session is left on '{name}': pid {session.Pid} of {session.User} in {session.Database} ({session.Application}).");
+        }
+
+        return report;
+    }
+
+    /// <summary>The nodes that are still to do: asynchronous standbys, synchronous ones, the primary.</summary>
+    private async Task<ClusterNode[]> LeftAsync(CancellationToken cancellationToken)
+    {
+        var nodes = (await cluster.GetNodesAsync(cancellationToken).ConfigureAwait(false)).Where(n => _left.Contains(n.Name)).ToList();
+        return nodes.Find(n => n.Suspended is not null) is { } suspended
+            ? throw new PgClusterException(Reason.PreflightFailed, $"The maintenance would put {suspended.Name} back into service, but it was {suspended.Suspended}")
+            {
+                Target = suspended.Name,
+                Remedy = $"Leave it out, or run Resume-PgClusterNode {suspended.Name} first.",
+            }
+            : [.. nodes.OrderBy(n => (n.Role == NodeRole.Primary, n.SyncState is SyncState.Sync or SyncState.Quorum))];
+    }
+
+    /// <summary>Which process a node's agent is; null when it does not answer. After a reboot the pid alone may be the same.</summary>
+    private async Task<(int Pid, DateTimeOffset StartedAt)?> AgentOfAsync(string name, CancellationToken cancellationToken) =>
+        (await cluster.GetDaemonsAsync(cancellationToken).ConfigureAwait(false)).Daemons.FirstOrDefault(d => d.Name == $"supervise-{name}" && d.State == DaemonState.Running) is { } agent
+            ? (agent.Pid, agent.StartedAt)
+            : null;
+
+    private async Task UntilAsync(string name, Func<Task<PgClusterException?>> obstacle, CancellationToken cancellationToken)
+    {
+        var began = time.GetTimestamp();
+        while (await obstacle().ConfigureAwait(false) is { } found)
+        {
+            if (time.GetElapsedTime(began) >= Timeout)
+            {
+                throw new PgClusterException(found.Reason, $"after {DurationText.Format(Timeout)}, {found.Message}") { Remedy = found.Remedy };
+            }
+
+            Progress($"{name}: {found.Message}");
+            await Task.Delay(TimeSpan.FromSeconds(1), time, cancellationToken).ConfigureAwait(false);
+        }
+    }
+}

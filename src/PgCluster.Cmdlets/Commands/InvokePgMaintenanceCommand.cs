@@ -1,0 +1,112 @@
+using System.Management.Automation;
+using PgCluster.Client;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary><c>Invoke-PgMaintenance</c>: runs a script block for each node while it is out of service, the primary last, and stops at the first that does not come back.</summary>
+[Cmdlet(VerbsLifecycle.Invoke, "PgMaintenance", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
+[OutputType(typeof(NodeMaintenance), typeof(PlanStep))]
+public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
+{
+    private const int ActivityId = 7312;
+
+    // Nodes come one by one through the pipeline, and their order is a question about all of them.
+    private readonly Dictionary<PgClusterSession, HashSet<string>> _chosen = [];
+
+    /// <summary>Names of nodes, wildcards allowed.</summary>
+    [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Alias("Node")]
+    [ValidateNotNullOrEmpty]
+    [SupportsWildcards]
+    [ArgumentCompleter(typeof(NodeCompleter))]
+    public string[] Name { get; set; } = [];
+
+    /// <summary>The work. It runs on this machine, with the node as $_ and as its argument.</summary>
+    [Parameter(Mandatory = true, Position = 1)]
+    public ScriptBlock ScriptBlock { get; set; } = null!;
+
+    /// <summary>Why; others are told.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string Reason { get; set; } = "maintenance";
+
+    /// <summary>The limit of each wait for a node.</summary>
+    [Parameter]
+    [Alias("TimeoutSec")]
+    [Duration]
+    public TimeSpan Timeout { get; set; } = TimeSpan.FromMinutes(15);
+
+    /// <summary>How long to wait for a node's client sessions to end.</summary>
+    [Parameter]
+    [Alias("DrainTimeoutSec")]
+    [Duration]
+    public TimeSpan DrainTimeout { get; set; } = TimeSpan.FromMinutes(1);
+
+    /// <summary>A node is only back once its agent is a new process.</summary>
+    [Parameter]
+    public SwitchParameter WaitForRestart { get; set; }
+
+    /// <summary>Test writers that measure what clients feel.</summary>
+    [Parameter]
+    [ValidateRange(0, 1000)]
+    public int Writers { get; set; }
+
+    /// <summary>Go on although commits will wait for fewer standbys than the policy asks for.</summary>
+    [Parameter]
+    public SwitchParameter Force { get; set; }
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        _chosen.TryAdd(Session, []);
+        _chosen[Session].UnionWith(await NodesNamedAsync(NamesBelow(Name), cancellationToken));
+    }
+
+    /// <inheritdoc/>
+    protected override async Task EndAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        foreach (var (session, chosen) in _chosen.Where(c => c.Value.Count > 0))
+        {
+            var round = new MaintenanceRound(session.Use(), chosen, TimeProvider.System)
+            {
+                Suspension = new NodeSuspensionRequest { Node = "", Drain = true, DrainTimeout = DrainTimeout, Force = Force, Why = Reason, Actor = Caller.Name },
+                Timeout = Timeout,
+                WaitsForRestart = WaitForRestart,
+                Writers = Writers,
+                Warn = pipeline.Announce,
+                Progress = text => pipeline.Progress(new ProgressRecord(ActivityId, $"Maintenance of {session.Cluster}", text)),
+            };
+            var (change, steps) = await round.PlanAsync(cancellationToken);
+            var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Invoke-PgMaintenance");
+            foreach (var step in whatIf ? steps : [])
+            {
+                await pipeline.WriteAsync(step);
+            }
+
+            if (yes)
+            {
+                await round.RunAsync(node => WorkAsync(pipeline, node), pipeline.WriteAsync, cancellationToken);
+            }
+        }
+    }
+
+    private async Task<IReadOnlyList<object>> WorkAsync(CmdletPipeline pipeline, ClusterNode node)
+    {
+        pipeline.Verbose($"Node '{node.Name}' is out of service; running the script block.");
+        var (output, error) = await pipeline.AskAsync<(object[], RuntimeException?)>(_ =>
+        {
+            try
+            {
+                // By PowerShell's defaults an upgrade that failed would go unnoticed, and be repeated on every other node.
+                return ([.. ScriptBlock.InvokeWithContext(
+                    (System.Collections.IDictionary?)null, [new("_", node), new("ErrorActionPreference", ActionPreference.Stop), new("PSNativeCommandUseErrorActionPreference", true)], node)], null);
+            }
+            catch (RuntimeException e) when (e is not PipelineStoppedException)
+            {
+                return ([], e);
+            }
+        });
+        return error is null ? output : throw new PgClusterException(PgCluster.Reason.NeedsOperator, $"the script block failed: {error.ErrorRecord}", error);
+    }
+}

@@ -1,0 +1,28 @@
+using System.Management.Automation;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary><c>Select-PgCluster</c>: makes an open session the default of the runspace.</summary>
+[Cmdlet(VerbsCommon.Select, "PgCluster")]
+[OutputType(typeof(PgClusterSession))]
+public sealed class SelectPgClusterCommand : AsyncPgCmdlet
+{
+    /// <summary>The session, or the name of a connected cluster.</summary>
+    [Parameter(Mandatory = true, Position = 0, ValueFromPipeline = true)]
+    [SessionFromName]
+    [ArgumentCompleter(typeof(SessionCompleter))]
+    public PgClusterSession Connection { get; set; } = null!;
+
+    /// <inheritdoc/>
+    protected override void PrepareProcess()
+    {
+        // Refuses one that was closed.
+        _ = Connection.Use();
+        RunspaceSessions.Current.Remove(Connection);
+        RunspaceSessions.Current.Add(Connection);
+    }
+
+    /// <inheritdoc/>
+    protected override Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) => pipeline.WriteAsync(Connection);
+}

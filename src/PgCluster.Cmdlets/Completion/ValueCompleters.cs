@@ -1,0 +1,39 @@
+using System.Collections;
+using System.Management.Automation;
+using System.Management.Automation.Language;
+using PgCluster.Client;
+
+namespace PgCluster.Cmdlets;
+
+/// <summary>Names of the clusters in the configuration folders. Where none fits, PowerShell offers files.</summary>
+public sealed class KnownClusterCompleter : NameCompleter
+{
+    /// <inheritdoc/>
+    private protected override IEnumerable<string> Names(RunspaceSessions state, ClusterNames cluster) =>
+        ClusterCatalog.Read().GroupBy(k => k.Name, StringComparer.OrdinalIgnoreCase).SelectMany(same => same.Count() == 1 ? [same.Key] : same.Select(k => k.FileName));
+}
+
+/// <summary>Usual lengths of a suspension, which also show how a duration is written.</summary>
+public sealed class DurationCompleter : NameCompleter
+{
+    /// <inheritdoc/>
+    private protected override IEnumerable<string> Names(RunspaceSessions state, ClusterNames cluster) => ["10m", "30m", "1h", "4h"];
+}
+
+/// <summary>$true and $false.</summary>
+public sealed class BooleanCompleter : IArgumentCompleter
+{
+    /// <inheritdoc/>
+    public IEnumerable<CompletionResult> CompleteArgument(
+        string commandName, string parameterName, string wordToComplete, CommandAst commandAst, IDictionary fakeBoundParameters) => [new("$true"), new("$false")];
+}
+
+/// <summary>Each option whose path has what was typed, as a hashtable with its default; its meaning is the tooltip.</summary>
+public sealed class OptionCompleter : IArgumentCompleter
+{
+    /// <inheritdoc/>
+    public IEnumerable<CompletionResult> CompleteArgument(
+        string commandName, string parameterName, string wordToComplete, CommandAst commandAst, IDictionary fakeBoundParameters) =>
+        ClusterConfiguration.Options.Where(o => o.Path.Contains(wordToComplete ?? "", StringComparison.OrdinalIgnoreCase)).Select(o => new CompletionResult(
+            $"@{{ '{o.Path}' = '{CodeGeneration.EscapeSingleQuotedStringContent(o.Default)}' }}", o.Path, CompletionResultType.ParameterValue, o.Help));
+}

@@ -1,0 +1,75 @@
+using PgCluster.Client;
+
+namespace PgCluster.Cmdlets;
+
+/// <summary>The clusters that can be named without a path: the TOML files of the user's configuration folder and of the machine's.</summary>
+internal static class ClusterCatalog
+{
+    /// <summary>The user's folder, then the machine's.</summary>
+    private static string[] Folders =>
+    [
+        Path.Combine(
+            Environment.GetEnvironmentVariable("XDG_CONFIG_HOME") is { Length: > 0 } home ? home
+            : OperatingSystem.IsWindows() ? Environment.GetFolderPath(Environment.SpecialFolder.ApplicationData)
+            : Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile, Environment.SpecialFolderOption.DoNotVerify), ".config"),
+            "pgcluster"),
+        .. OperatingSystem.IsWindows() ? [] : (string[])["/etc/pgcluster"],
+    ];
+
+    /// <summary>All of them. A cluster of the user's folder hides its namesake in the machine's.</summary>
+    public static List<KnownCluster> Read()
+    {
+        List<KnownCluster> known = [];
+        foreach (var folder in Folders.Where(Directory.Exists))
+        {
+            var hidden = known.Select(k => k.Name).ToHashSet(StringComparer.OrdinalIgnoreCase);
+            known.AddRange(Directory.EnumerateFiles(folder, "*.toml", new EnumerationOptions { IgnoreInaccessible = true })
+                .Order(StringComparer.Ordinal).Select(file => new KnownCluster(NameIn(file), file)).Where(k => !hidden.Contains(k.Name)));
+        }
+
+        return known;
+    }
+
+    /// <summary>The file of the one cluster that has this name, or whose file has it.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: there is none, or more than one.</exception>
+    public static string FileOf(string name)
+    {
+        var known = Read();
+        var byFile = known.FindAll(k => name.Equals(k.FileName, StringComparison.OrdinalIgnoreCase));
+        return (byFile.Count > 0 ? byFile : known.FindAll(k => name.Equals(k.Name, StringComparison.OrdinalIgnoreCase))) switch
+        {
+            [var only] => only.File,
+            [] => throw new PgClusterException(
+                Reason.InvalidConfiguration,
+                $"No cluster '{name}' was found in {string.Join(" or ", Folders)}{(known.Count > 0 ? $"; there are {string.Join(", ", known.Select(k => k.Name).Distinct())}" : "")}.")
+            {
+                Target = name,
+                Remedy = $"Give the path of its configuration file, or copy that file into {Folders[0]}.",
+            },
+            var several => throw new PgClusterException(Reason.InvalidConfiguration, $"More than one cluster is named '{name}': {string.Join(", ", several.Select(k => k.File))}.")
+            {
+                Target = name,
+                Remedy = "Give the name or the path of one of these files.",
+            },
+        };
+    }
+
+    private static string NameIn(string file)
+    {
+        try
+        {
+            return ClusterConfiguration.ReadNames(file).Cluster;
+        }
+        catch (PgClusterException)
+        {
+            // A broken file must not drop out of a round unnoticed: opening it says what is wrong.
+            return Path.GetFileNameWithoutExtension(file);
+        }
+    }
+}
+
+/// <summary>A configuration file and the name of its cluster.</summary>
+internal sealed record KnownCluster(string Name, string File)
+{
+    public string FileName => Path.GetFileNameWithoutExtension(File);
+}

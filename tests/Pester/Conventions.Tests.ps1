@@ -1,0 +1,175 @@
+# What holds for every cmdlet, one test each, and clusters by name. Nobody answers at the ports used here.
+
+BeforeAll {
+    . (Join-Path $PSScriptRoot 'Common.ps1')
+    $module = Import-Module (Get-PackedModule) -PassThru
+    $cmdlets = Get-Command -Module PgCluster
+    Get-PgClusterSession | Disconnect-PgCluster
+    $env:PGCLUSTER_CONFIG_FILE = $null
+    $homeBefore, $env:XDG_CONFIG_HOME = $env:XDG_CONFIG_HOME, "$TestDrive"
+    $folder = New-Item (Join-Path $TestDrive 'pgcluster') -ItemType Directory
+
+    function New-Known {
+        param([string] $Name, [string] $File = $Name, [string[]] $Node = 'pg01=127.0.0.1:2')
+
+        $option = @{ 'etcd.timeout' = '500ms'; 'etcd.dial_timeout' = '500ms' }
+        New-PgClusterConfig $Name -Node $Node -EtcdEndpoint http://127.0.0.1:1 -AgentPort 4 -HttpPort 5 -Option $option -Path (Join-Path $folder "$File.toml")
+    }
+
+    $shop = New-Known pester-shop -File pester-file
+}
+
+AfterAll { $env:XDG_CONFIG_HOME = $homeBefore }
+
+Describe 'Every cmdlet' {
+    It 'that only reads obeys -ErrorAction, and every other one fails all the same' {
+        $callable = $cmdlets | Where-Object { $_.Parameters.ContainsKey('Connection') -and $_.ParameterSets.Where({ $_.Parameters.IsMandatory -notcontains $true }) }
+        $callable.Count | Should -BeGreaterThan 15
+        foreach ($cmdlet in $callable) {
+            (Get-ErrorOf { & $cmdlet -ErrorAction Continue }).FullyQualifiedErrorId | Should -Match '^NotConnected,'
+            if ($cmdlet.Verb -notin 'Get', 'Test' -and $cmdlet.Parameters.ContainsKey('WhatIf')) {
+                { & $cmdlet -ErrorAction Ignore } | Should -Throw -Because "$cmdlet changes something"
+                continue
+            }
+
+            & $cmdlet -ErrorAction Ignore 2>&1 | Should -BeNullOrEmpty
+            & $cmdlet -ErrorAction SilentlyContinue -ErrorVariable failures 2>&1 | Should -BeNullOrEmpty
+            $failures.Count | Should -Be 1 -Because "$cmdlet keeps its error"
+        }
+    }
+
+    It 'whose verb changes something has -WhatIf' {
+        $harmless = 'Get', 'Test', 'Wait', 'Watch', 'Show', 'Measure', 'Connect', 'Disconnect', 'Select'
+        $cmdlets | Where-Object { $_.Verb -notin $harmless -and -not $_.Parameters.ContainsKey('WhatIf') } | Should -BeNullOrEmpty
+    }
+
+    It 'takes a timeout with and without Sec in its name' {
+        foreach ($cmdlet in $cmdlets) {
+            foreach ($name in @($cmdlet.Parameters.Keys) -match 'Timeout(Sec)?$' -replace 'Sec$') {
+                $cmdlet.ResolveParameter("${name}Sec").Name | Should -Be $cmdlet.ResolveParameter($name).Name -Because $cmdlet.Name
+            }
+        }
+    }
+
+    It 'that takes nodes completes them from -ConfigFile, in any letter case' {
+        $takers = $cmdlets | Where-Object { $_.Parameters.Values.Aliases -contains 'Node' }
+        $takers.Count | Should -BeGreaterThan 10
+        foreach ($cmdlet in $takers) {
+            Get-Completion "$cmdlet -ConfigFile '$shop' -Node PG" | Should -Be 'pg01' -Because $cmdlet.Name
+        }
+    }
+
+    It 'shows whose rows it returns' {
+        $views = ([xml](Get-Content (Join-Path $module.ModuleBase 'PgCluster.Format.ps1xml'))).Configuration.ViewDefinitions.View
+        $types = ($cmdlets.OutputType.Type | Where-Object { $_ -and $_.GetProperty('Cluster') }).FullName
+        $types.Count | Should -BeGreaterThan 20
+        ($views | Where-Object { $_.TableControl -and $_.ViewSelectedBy.TypeName -in $types -and $_.InnerXml -notmatch '>Cluster<' }).Name | Should -BeNullOrEmpty
+    }
+
+    It 'has help in plain words, without Markdown' {
+        $odd = '`|All when it is not given|without wildcard|\bmend\b|comes?\s+to work|be followed|is so already|warned of'
+        (Get-ChildItem (Join-Path $module.ModuleBase 'en-US') | Select-String $odd).Line | Should -BeNullOrEmpty
+        Get-Help Get-PgCluster -Examples | Out-String | Should -Match '\n\s*\n\s*Example 2'
+    }
+}
+
+Describe 'The screen' {
+    It 'has the remedy of a check and the undo of a step at <_> columns' -ForEach 80, 120, 200 {
+        $long = 'a long sentence ' * 20
+        $check = [PgCluster.PreflightCheck]::new('StoreQuorum', 'Failed', $long, 'start etcd', 'NoQuorum')
+        $step = [PgCluster.PlanStep]::new(1, 'pause', $long, 'pg01', 5, 'resume them', $false)
+        $check | Out-String -Width $_ | Should -Match '-> start etcd'
+        $step | Out-String -Width $_ | Should -Match 'undo: resume them'
+        $plan = [PgCluster.OperationPlan]@{ Kind = 'failover'; Cluster = 'shop'; Checks = [PgCluster.PreflightCheck[]]$check; Steps = [PgCluster.PlanStep[]]$step }
+        foreach ($shown in $plan, ($plan | Format-Table)) {
+            $shown | Out-String -Width $_ | Should -Match '^[^{}]+StoreQuorum[^{}]+$'
+        }
+    }
+
+    It 'has the changes of a role plan as words' {
+        $plan = @{ Name = 'a'; Role = 'Voter'; IsPrimary = $true }, @{ Name = 'b'; Role = 'Voter' }, @{ Name = 'c'; Role = 'Spare' } | Get-PgRolePlan -Handover B
+        $plan | Format-Table | Out-String | Should -Match 'c: Spare -> Voter'
+        $plan | Format-List | Out-String | Should -Match 'c: Spare -> Voter'
+    }
+
+    It 'names the cmdlet in the advice of an error' {
+        (Get-ErrorOf { Wait-PgClusterNode -ConfigFile $shop -Timeout 30d }).ErrorDetails.RecommendedAction | Should -Match 'Get-Help Wait-PgClusterNode'
+    }
+
+    It 'offers values in place of files' {
+        Get-Completion 'Suspend-PgCluster ' | Should -Contain '30m'
+        Get-Completion 'Set-PgClusterNode pg01 -NoFailover ' | Should -Be '$true', '$false'
+        Get-Completion 'Connect-PgCluster -Option pause_t' | Should -Be "@{ 'failover.pause_timeout' = '5s' }"
+    }
+}
+
+Describe 'Connecting' {
+    AfterEach { Get-PgClusterSession | Disconnect-PgCluster }
+
+    It 'takes the name of a cluster, the name of its file, or the file' {
+        (Connect-PgCluster PESTER-SHOP).ConfigFile | Should -Be $shop.FullName
+        (Connect-PgCluster pester-file).Cluster | Should -Be 'pester-shop'
+        (Get-Item $shop | Connect-PgCluster).Cluster | Should -Be 'pester-shop'
+        Get-Completion 'Connect-PgCluster pester-s' | Should -Be 'pester-shop'
+        Get-Completion "Connect-PgCluster $folder/pester-f" | Should -Match 'pester-file\.toml'
+    }
+
+    It 'does not guess between two clusters of one name' {
+        $null = 'one', 'two' | ForEach-Object { New-Known pester-twin -File "pester-$_" }
+        "$(Get-ErrorOf { Connect-PgCluster pester-twin })" | Should -Match 'pester-one\.toml, .*pester-two\.toml'
+        Get-PgClusterSession | Should -BeNullOrEmpty
+    }
+
+    It 'says what is missing in the first minute' {
+        (Get-ErrorOf { Connect-PgCluster }).ErrorDetails.RecommendedAction | Should -Match 'New-PgPlayground'
+        "$(Get-ErrorOf { Connect-PgCluster pester-shpo })" | Should -Match 'there are .*pester-shop'
+        "$(Get-ErrorOf { 'pg01' | Restart-PgClusterNode -ErrorAction Stop })" | Should -Match '-Name'
+        "$(Get-ErrorOf { Get-PgDaemon x -ConfigFile $shop -ErrorAction Stop 3> $null })" | Should -Match 'no daemon answers'
+        Set-Content "$TestDrive/bare.toml" "[cluster]`nname = 'bare'`n[etcd]`nendpoints = ['http://127.0.0.1:1']"
+        $null = Connect-PgCluster "$TestDrive/bare.toml" -WarningVariable warnings 3> $null
+        "$warnings" | Should -Match 'names no nodes'
+    }
+
+    It 'lists the sessions, and changes the default' {
+        $first, $second = $shop, (New-Known pester-crm) | Connect-PgCluster
+        (Get-PgClusterSession).IsDefault | Should -Be $false, $true
+        Select-PgCluster PESTER-SHOP | Should -Be $first
+        (Get-PgClusterSession).IsDefault | Should -Be $true, $false
+        Get-PgClusterSession *crm | Disconnect-PgCluster
+        (Get-ErrorOf { $second | Select-PgCluster }).FullyQualifiedErrorId | Should -Match '^SessionClosed,'
+    }
+}
+
+Describe 'A round through forty clusters' {
+    It 'asks all at once, shows each once and the worst first, and names a broken file' {
+        $null = 1..39 | ForEach-Object { New-Known "pester-round$_" }
+        $session = New-Known pester-roundz -Node a=127.0.0.1:2, b=127.0.0.2:2 | Connect-PgCluster
+        Set-Content (Join-Path $folder 'pester-round-broken.toml') '['
+        $one = Measure-Command { Get-PgCluster pester-round1 }
+        $all = Measure-Command { $rows = Get-PgCluster pester-round* -ErrorAction SilentlyContinue -ErrorVariable failures }
+        $rows.Count | Should -Be 40
+        $rows[0].Name, $rows[0].Failover | Should -Be 'pester-roundz', 'unknown'
+        "$failures" | Should -Match 'pester-round-broken\.toml'
+        $all | Should -BeLessThan ($one * 20)
+        Get-PgClusterSession | Should -Be $session
+        Disconnect-PgCluster
+    }
+}
+
+Describe 'The checks as a Pester container' {
+    It 'are one test each, with the remedy in JUnit and NUnit files' {
+        $count = Invoke-Fresh @"
+            Import-Module '$((Get-Module Pester).ModuleBase)/Pester.psd1', '$(Get-PackedModule)'
+            `$container = Test-PgCluster -ConfigFile '$shop' -AsPester
+            `$result = Invoke-Pester -Container `$container -PassThru -Output None
+            `$result | Export-JUnitReport -Path '$TestDrive/junit.xml'
+            `$result | Export-NUnitReport -Path '$TestDrive/nunit.xml'
+            `$container.Data.Checks.Count
+"@
+        $cases = ([xml](Get-Content "$TestDrive/junit.xml")).SelectNodes('//testcase')
+        @($cases.name | Sort-Object -Unique).Count | Should -Be $count
+        $cases.status | Sort-Object -Unique | Should -Be 'Failed', 'Passed', 'Skipped'
+        ($cases | Where-Object name -EQ 'Cluster pester-shop.StoreQuorum').failure.message | Should -Match '-> .*etcd'
+        "$(([xml](Get-Content "$TestDrive/nunit.xml")).SelectNodes('//failure/message').InnerText)" | Should -Match '-> .*etcd'
+    }
+}
