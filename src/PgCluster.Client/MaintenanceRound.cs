@@ -44,15 +44,15 @@ public sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<stri
         List<PlanStep> steps = [];
         foreach (var name in nodes.Select(n => n.Name))
         {
-            var plan = await cluster.PlanNodeSuspensionAsync(Suspension with { Node = name }, cancellationToken).ConfigureAwait(false);
-            if (ClusterConnection.RefusalOf(plan) is { } refusal)
+            var plan = (await cluster.PrepareAsync(Suspension with { Node = name }, cancellationToken).ConfigureAwait(false)).Plan;
+            if (plan.Refusal is { } refusal)
             {
                 throw refusal;
             }
 
             foreach (var check in plan.Checks.Where(c => c.Status == CheckStatus.Warning))
             {
-                Warn($"{check.Name}: {check.Evidence}{(check.Remedy.Length > 0 ? $" -- {check.Remedy}" : "")}");
+                Warn(check.InOneLine());
             }
 
             steps.AddRange(
@@ -175,14 +175,14 @@ public sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<stri
     private async Task<OperationReport> DrainAsync(string name, CancellationToken cancellationToken)
     {
         var request = Suspension with { Node = name };
-        OperationPlan plan = null!;
+        IOperation<NodeSuspension?> operation = null!;
 
         // The node before this one may still be catching up, or becoming synchronous again.
         await UntilAsync(
-            name, async () => ClusterConnection.RefusalOf(plan = await cluster.PlanNodeSuspensionAsync(request, cancellationToken).ConfigureAwait(false)), cancellationToken).ConfigureAwait(false);
+            name, async () => (operation = await cluster.PrepareAsync(request, cancellationToken).ConfigureAwait(false)).Plan.Refusal, cancellationToken).ConfigureAwait(false);
         Progress($"{name}: draining");
-        var (report, suspension) = await cluster.RunNodeSuspensionAsync(plan, request, null, cancellationToken).ConfigureAwait(false);
-        foreach (var session in suspension?.Sessions ?? [])
+        var report = await operation.RunAsync(null, cancellationToken).ConfigureAwait(false);
+        foreach (var session in operation.Details?.Sessions ?? [])
         {
             Warn($"A session is left on '{name}': pid {session.Pid} of {session.User} in {session.Database} ({session.Application}).");
         }

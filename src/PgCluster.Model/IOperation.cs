@@ -44,7 +44,7 @@ public static class OperationFacts
                 // In a cluster one fault fails several checks. In a move each check names objects of its own.
                 var more = plan.IsDatabaseMove ? string.Concat(others.Select(c => $"; {c.InOneLine()}"))
                     : others.Length > 0 ? $" (also: {string.Join(", ", others.Select(c => c.Name))})" : "";
-                return new PgClusterException(first.Reason, first.InOneLine() + more) { Target = plan.To ?? plan.Node ?? plan.Cluster };
+                return new PgClusterException(first.Reason, first.InOneLine() + more) { Target = plan.To ?? plan.Node ?? plan.Cluster, Remedy = first.Remedy };
             }
         }
     }

@@ -137,7 +137,7 @@ Describe 'Get-PgRolePlan, on paper' {
             $failure.Exception.Message | Should -Match 'nowhere\.json cannot be read'
             $file = Join-Path $TestDrive 'wrong.json'
             Set-Content -Path $file -Value '[ { "name": '
-            (Get-ErrorOf { Get-PgRolePlan $file }).Exception.Message | Should -Match 'wrong\.json: this is no JSON'
+            (Get-ErrorOf { Get-PgRolePlan $file }).Exception.Message | Should -Match 'wrong\.json: not valid JSON'
         }
 
         It 'does not take numbers that cannot be' {
@@ -151,7 +151,7 @@ Describe 'Get-PgRolePlan, on paper' {
         It 'shows the changes, every member with its reason, and warnings' {
             $text = $lost | ConvertFrom-Json | Get-PgRolePlan | Out-String -Width 200
             $text | Should -Match '3 voters and 3 stand-bys, Strict: 2 changes'
-            $text | Should -Match '(?m)^\s*1 pg04\s+StandBy -> Voter\s+there are 2 of the 3 voters asked for'
+            $text | Should -Match '(?m)^\s*1 pg04\s+StandBy -> Voter\s+only 2 of 3 requested voters'
             $text | Should -Match '(?m)^pg05\s+StandBy\s+True\s+0\s+is a stand-by already; no voter'
             $text = $three | Get-PgRolePlan -Handover pg01 | Out-String -Width 200
             $text | Should -Match 'pg01 hands over, Strict: 1 change\r?\n'

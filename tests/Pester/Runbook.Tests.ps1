@@ -77,6 +77,29 @@ Describe 'Cmdlets on a cluster' -Tag Cluster {
         (Get-PgDaemon "supervise-$primary").State | Should -Be 'Running'
     }
 
+    It 'go on with a handover where nobody can answer: <Where>' -ForEach @(
+        @{ Where = 'a script'; Run = { Invoke-Fresh $args[0] } }
+        @{ Where = 'a job'; Run = { Start-Job ([scriptblock]::Create($args[0])) | Receive-Job -Wait -AutoRemoveJob } }
+        @{ Where = 'a thread job'; Run = { Start-ThreadJob ([scriptblock]::Create($args[0])) | Receive-Job -Wait -AutoRemoveJob } }
+    ) {
+        & $run "Import-Module '$path'; (Invoke-PgHandover $((Get-PgCluster).Primary) -ConfigFile '$($playground.ConfigFile)' 3> `$null).Outcome.ToString()" | Should -Be 'Succeeded'
+        Wait-Calm
+    }
+
+    It 'take lists and wildcards of nodes, and touch none when one is unknown' {
+        (Set-PgClusterNode pg01, PG02 -Weight 3).Node | Should -Be 'pg01', 'pg02'
+        (Get-ErrorOf { Set-PgClusterNode pg01, pg99 -Weight 4 }).FullyQualifiedErrorId | Should -Match '^NodeNotFound,'
+        (Get-PgClusterNode).Weight | Should -Be 3, 3, 0
+        (Suspend-PgClusterNode *3 'a test' 3> $null).Name | Should -Be 'pg03'
+        (Resume-PgClusterNode *).Name | Should -Be 'pg03'
+    }
+
+    It 'suspend a cluster so that pgcluster nodes says so too' {
+        $null = Suspend-PgCluster 5m 'a new disk'
+        try { "$(& (Join-Path (Split-Path $path) bin/agent/pgcluster) nodes --config-file $playground.ConfigFile 2>&1)" | Should -Match 'failover is suspended until .*a new disk' }
+        finally { $null = Resume-PgCluster }
+    }
+
     It 'recommend what fits the case' {
         (Get-ErrorOf { Invoke-PgElection -Confirm:$false }).ErrorDetails.RecommendedAction | Should -Match 'Invoke-PgFailover'
         foreach ($refused in { Initialize-PgCluster -WhatIf }, { Repair-PgClusterNode (Get-PgCluster).Primary -WhatIf }) {

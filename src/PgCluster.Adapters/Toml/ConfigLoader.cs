@@ -41,7 +41,7 @@ public static class ConfigLoader
         }
         catch (Exception error) when (error is FileNotFoundException or DirectoryNotFoundException)
         {
-            throw Unreadable(path, "there is no such file", error);
+            throw Unreadable(path, "file not found", error);
         }
         catch (UnauthorizedAccessException error)
         {

@@ -124,7 +124,7 @@ internal static class DaemonsCommand
         var (daemons, silent) = await cluster.GetDaemonsAsync(cancellationToken);
         foreach (var error in silent)
         {
-            Console.Error.WriteLine($"pgcluster: what runs there is not known: {error.Message}");
+            Console.Error.WriteLine($"pgcluster: cannot list the daemons of a machine: {error.Message}");
         }
 
         if (names is not { Length: > 0 })

@@ -18,7 +18,7 @@ public sealed class InvokePgElectionCommand : ClusterCmdlet
     {
         var outlook = await Cluster.RehearseElectionAsync(cancellationToken);
         var change = $"Let {outlook.Winner ?? "nobody"} lead cluster '{outlook.Cluster}': {outlook.Evidence}";
-        var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Invoke-PgElection");
+        var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Invoke-PgElection");
         if (whatIf)
         {
             await pipeline.WriteAsync(outlook);

@@ -41,10 +41,11 @@ public sealed class InvokePgHandoverCommand : ClusterCmdlet
             pipeline.Verbose($"{plan.Checks[0].Evidence}.");
         }
 
-        await new OperationPrompt(pipeline, operation, $"Handover of {Name} in {plan.Cluster}")
+        await new OperationPrompt(pipeline, operation, $"Handover of {plan.Node} in {plan.Cluster}")
         {
-            Change = $"Let node '{Name}' of cluster '{plan.Cluster}' hand over{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}",
-            Summary = report => $"Node '{Name}' of '{plan.Cluster}' has {(report.Error is null ? "handed over" : $"not handed over: {report.Error}")}.",
+            Change = $"Let node '{plan.Node}' of cluster '{plan.Cluster}' hand over{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}",
+            IsDisruptive = plan.To is not null,
+            Summary = report => $"Node '{plan.Node}' of '{plan.Cluster}' has {(report.Error is null ? "handed over" : $"not handed over: {report.Error}")}.",
         }.RunAsync(cancellationToken);
     }
 }

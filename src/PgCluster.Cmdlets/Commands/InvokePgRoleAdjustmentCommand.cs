@@ -41,7 +41,7 @@ public sealed class InvokePgRoleAdjustmentCommand : ClusterCmdlet
         }
 
         var change = $"Adjust the roles of cluster '{Cluster.Name}': {string.Join(", ", plan.Changes.Select(c => $"{c.Node} {c.From} -> {c.To}"))}";
-        var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Invoke-PgRoleAdjustment");
+        var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Invoke-PgRoleAdjustment");
         if (whatIf)
         {
             await pipeline.WriteAsync(plan);

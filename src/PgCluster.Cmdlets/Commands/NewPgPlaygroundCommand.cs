@@ -68,7 +68,7 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
         var hosts = Manager == ClusterManager.Pacemaker ? $"{Nodes + 1} hosts with Pacemaker, " : "";
         var change = $"Make playground '{Name}' below {manager.BaseDirectory}: {hosts}{Nodes} PostgreSQL servers, {options.EtcdMemberCount} etcd, {Nodes + 1} PgBouncer and their agents"
             + (Tls ? "" : $". Without -Tls every user of this machine can write to its etcd, and so take over its servers{(Manager == ClusterManager.Pacemaker ? " and become root" : "")}");
-        if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "New-PgPlayground")).Yes)
+        if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "New-PgPlayground")).Yes)
         {
             return;
         }

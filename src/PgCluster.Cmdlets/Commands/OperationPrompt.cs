@@ -14,6 +14,9 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
     /// <summary>True when it cannot be taken back, and is asked about as if the cmdlet were of high impact.</summary>
     public bool IsSevere { get; init; }
 
+    /// <summary>True when it moves or restarts the primary: a person is asked, an unattended script goes on.</summary>
+    public bool IsDisruptive { get; init; }
+
     /// <summary>What -WhatIf returns.</summary>
     public IEnumerable<object> Preview { get => field ?? operation.Plan.Steps; init; }
 
@@ -60,13 +63,13 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
             return false;
         }
 
-        var (yes, whatIf) = await pipeline.ShouldProcessAsync(Change, $"{Change}\nDo you want to go on?", title, IsSevere);
+        var (yes, whatIf) = await pipeline.ShouldProcessAsync(Change, $"{Change}\nContinue?", title, IsSevere);
         foreach (var item in whatIf ? Preview : [])
         {
             await pipeline.WriteAsync(item);
         }
 
-        return yes;
+        return yes && (!IsDisruptive || await pipeline.ConfirmDisruptionAsync($"{Change}\nContinue?"));
     }
 
     public async Task CarryOutAsync(CancellationToken cancellationToken)

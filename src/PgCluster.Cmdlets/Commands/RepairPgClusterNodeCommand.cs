@@ -9,12 +9,13 @@ namespace PgCluster.Commands;
 [OutputType(typeof(OperationReport), typeof(RepairPlan))]
 public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
 {
-    /// <summary>The node to bring back.</summary>
+    /// <summary>Names of nodes, wildcards allowed.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
+    [SupportsWildcards]
     [ArgumentCompleter(typeof(NodeCompleter))]
-    public string Name { get; set; } = "";
+    public string[] Name { get; set; } = [];
 
     /// <summary>How; by default the least that helps.</summary>
     [Parameter]
@@ -33,9 +34,12 @@ public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
     private protected override bool GoesOnAfterError => true;
 
     /// <inheritdoc/>
-    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
+        EachNodeAsync(Name, name => RepairAsync(name, pipeline, cancellationToken), cancellationToken);
+
+    private async Task RepairAsync(string name, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var request = new RepairRequest { Node = Name, Method = Method, KeepCopy = KeepCopy, Why = Reason, Actor = Caller.Name };
+        var request = new RepairRequest { Node = name, Method = Method, KeepCopy = KeepCopy, Why = Reason, Actor = Caller.Name };
         var operation = await Cluster.PrepareAsync(request, cancellationToken);
         var plan = operation.Details;
         if (operation.Plan.HasNothingToDo)
@@ -53,7 +57,7 @@ public sealed class RepairPgClusterNodeCommand : ClusterCmdlet
     {
         OperationOutcome.Succeeded => $"Node '{report.Node}' streams from {report.NewPrimary}.",
         OperationOutcome.RolledBack => $"The repair of node '{report.Node}' did not begin: {report.Error}.",
-        _ => $"The repair of node '{report.Node}' did not come to its end: {report.Error}.",
+        _ => $"The repair of node '{report.Node}' did not complete: {report.Error}.",
     };
 
     private static string Describe(RepairPlan plan)

@@ -36,8 +36,7 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
         var (found, missing) = NamePattern.Select(await Cluster.GetNodeNamesAsync(cancellationToken), NamesBelow(Name), n => n);
         foreach (var name in missing)
         {
-            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(
-                PgCluster.Reason.NodeNotFound, $"Cluster '{session.Cluster}' has no node '{name}'; it has {string.Join(", ", session.Nodes)}.") { Target = name }));
+            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(NoSuchNode(name)));
         }
 
         if (!_chosen.TryGetValue(session, out var chosen))
@@ -69,6 +68,7 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
         await new OperationPrompt(pipeline, operation, $"Restart of {plan.Node} in {plan.Cluster}")
         {
             Change = $"Restart PostgreSQL of {plan.Node?.Replace(",", ", then ", StringComparison.Ordinal)} in cluster '{plan.Cluster}': {plan.Steps.Count} steps",
+            IsDisruptive = plan.Node?.Split(',').Contains(plan.From) == true,
             Summary = Summary,
         }.RunAsync(cancellationToken);
     }

@@ -61,7 +61,7 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
         var change = string.Create(
             CultureInfo.InvariantCulture,
             $"Restart PgBouncer of pooler '{pooler.Name}' of cluster '{pooler.Cluster}' (process {plan.OldPid}, {plan.OldVersion}, {plan.Program}) {(plan.Rolling ? "after" : "under")} its {plan.Clients} clients{rolling}{lost}");
-        if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Restart-PgPooler")).Yes)
+        if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Restart-PgPooler")).Yes)
         {
             return;
         }

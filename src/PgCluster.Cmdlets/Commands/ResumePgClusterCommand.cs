@@ -20,7 +20,7 @@ public sealed class ResumePgClusterCommand : ClusterCmdlet
         var change = string.Create(
             CultureInfo.InvariantCulture,
             $"Resume automatic failover of cluster '{Session.Cluster}'{(standing is null ? "" : $", suspended until {standing.Until.ToUniversalTime():u} by {standing.Owner}: {standing.Why}")}");
-        if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Resume-PgCluster")).Yes)
+        if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Resume-PgCluster")).Yes)
         {
             return;
         }

@@ -8,32 +8,36 @@ namespace PgCluster.Commands;
 [OutputType(typeof(NodeSuspension))]
 public sealed class ResumePgClusterNodeCommand : ClusterCmdlet
 {
-    /// <summary>The node to put back.</summary>
+    /// <summary>Names of nodes, wildcards allowed.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
+    [SupportsWildcards]
     [ArgumentCompleter(typeof(NodeCompleter))]
-    public string Name { get; set; } = "";
+    public string[] Name { get; set; } = [];
 
     /// <inheritdoc/>
     private protected override bool GoesOnAfterError => true;
 
     /// <inheritdoc/>
-    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
+        EachNodeAsync(Name, name => ResumeAsync(name, pipeline, cancellationToken), cancellationToken);
+
+    private async Task ResumeAsync(string name, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var change = $"Put node '{Name}' of cluster '{Session.Cluster}' back into service";
-        if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Resume-PgClusterNode")).Yes)
+        var change = $"Put node '{name}' of cluster '{Session.Cluster}' back into service";
+        if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Resume-PgClusterNode")).Yes)
         {
             return;
         }
 
-        if (await Cluster.ResumeNodeAsync(Name, Caller.Name, cancellationToken) is { } ended)
+        if (await Cluster.ResumeNodeAsync(name, Caller.Name, cancellationToken) is { } ended)
         {
             await pipeline.WriteAsync(ended);
         }
         else
         {
-            pipeline.Verbose($"Node '{Name}' of cluster '{Session.Cluster}' was in service.");
+            pipeline.Verbose($"Node '{name}' of cluster '{Session.Cluster}' was in service.");
         }
     }
 }

@@ -38,7 +38,7 @@ public sealed class ResumePgPoolerCommand : PoolerCmdlet
         foreach (var pooler in await FindAsync(Name, pipeline, cancellationToken))
         {
             var change = $"Resume pooler '{pooler.Name}' of cluster '{pooler.Cluster}' ({pooler.State}{(pooler.Lease is { } lease ? $", paused by {lease.Holder}" : "")})";
-            if ((await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Resume-PgPooler")).Yes)
+            if ((await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Resume-PgPooler")).Yes)
             {
                 chosen.Add(pooler);
             }

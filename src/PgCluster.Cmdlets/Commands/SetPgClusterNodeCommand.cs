@@ -8,12 +8,13 @@ namespace PgCluster.Commands;
 [OutputType(typeof(OperationReport), typeof(PlanStep))]
 public sealed class SetPgClusterNodeCommand : MembershipCmdlet
 {
-    /// <summary>The node's name.</summary>
+    /// <summary>Names of nodes, wildcards allowed.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
+    [SupportsWildcards]
     [ArgumentCompleter(typeof(NodeCompleter))]
-    public string Name { get; set; } = "";
+    public string[] Name { get; set; } = [];
 
     // None of these comes by property name: a node that is piped in has all of them, and would be set to what it was when it was looked at.
 
@@ -32,20 +33,23 @@ public sealed class SetPgClusterNodeCommand : MembershipCmdlet
     public bool? NoFailover { get; set; }
 
     /// <inheritdoc/>
-    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
+        EachNodeAsync(Name, name => SetAsync(name, pipeline, cancellationToken), cancellationToken);
+
+    private async Task SetAsync(string name, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var request = new SetNodeRequest
         {
-            Name = Name, FailureDomain = FailureDomain, Weight = Weight, NoFailover = NoFailover, Why = Reason, Actor = Caller.Name,
+            Name = name, FailureDomain = FailureDomain, Weight = Weight, NoFailover = NoFailover, Why = Reason, Actor = Caller.Name,
         };
         var operation = await Cluster.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;
         if (plan.HasNothingToDo)
         {
-            pipeline.Warning($"Node '{Name}' of cluster '{plan.Cluster}' already has these settings.");
+            pipeline.Warning($"Node '{name}' of cluster '{plan.Cluster}' already has these settings.");
         }
 
         var what = plan.Steps is [var change, ..] ? change.Description : "";
-        await new OperationPrompt(pipeline, operation, $"Set {Name} of cluster '{plan.Cluster}': {what}").RunAsync(cancellationToken);
+        await new OperationPrompt(pipeline, operation, $"Set {name} of cluster '{plan.Cluster}': {what}").RunAsync(cancellationToken);
     }
 }

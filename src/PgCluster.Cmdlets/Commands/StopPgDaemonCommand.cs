@@ -45,7 +45,7 @@ public sealed class StopPgDaemonCommand : DaemonCmdlet
             var change = string.Create(CultureInfo.InvariantCulture, $"Stop daemon '{daemon.Name}' of cluster '{daemon.Cluster}' (pid {daemon.Pid} on {daemon.Machine}, {daemon.Connections} connections)");
             var leads = cluster is { Manager: "native", Suspension: null } && daemon.Name == $"supervise-{cluster.Primary}";
             change += leads ? ". It is the primary's agent: unless it is back within leader.ttl, PostgreSQL is stopped there and another node has to take over" : "";
-            if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Stop-PgDaemon")).Yes || (leads && !await pipeline.ConfirmDisruptionAsync($"{change}\nContinue?")))
+            if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Stop-PgDaemon")).Yes || (leads && !await pipeline.ConfirmDisruptionAsync($"{change}\nContinue?")))
             {
                 continue;
             }

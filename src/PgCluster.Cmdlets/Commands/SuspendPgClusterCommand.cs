@@ -31,7 +31,7 @@ public sealed class SuspendPgClusterCommand : ClusterCmdlet
         var change = string.Create(
             CultureInfo.InvariantCulture,
             $"Suspend automatic failover of cluster '{Session.Cluster}' for {Duration:c}: {Reason}{(standing is null ? "" : $" (instead of until {standing.Until.ToUniversalTime():u} by {standing.Owner}: {standing.Why})")}");
-        if ((await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Suspend-PgCluster")).Yes)
+        if ((await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Suspend-PgCluster")).Yes)
         {
             await pipeline.WriteAsync(await Cluster.SuspendAsync(Duration, Reason, Caller.Name, Force, cancellationToken));
         }

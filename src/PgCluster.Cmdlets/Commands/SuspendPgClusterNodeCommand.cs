@@ -9,12 +9,13 @@ namespace PgCluster.Commands;
 [OutputType(typeof(NodeSuspension), typeof(PlanStep))]
 public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
 {
-    /// <summary>The node to take out of service.</summary>
+    /// <summary>Names of nodes, wildcards allowed.</summary>
     [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
+    [SupportsWildcards]
     [ArgumentCompleter(typeof(NodeCompleter))]
-    public string Name { get; set; } = "";
+    public string[] Name { get; set; } = [];
 
     /// <summary>Why; others are told.</summary>
     [Parameter(Mandatory = true, Position = 1)]
@@ -42,24 +43,28 @@ public sealed class SuspendPgClusterNodeCommand : ClusterCmdlet
     public SwitchParameter Force { get; set; }
 
     /// <inheritdoc/>
-    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    protected override Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken) =>
+        EachNodeAsync(Name, name => SuspendAsync(name, pipeline, cancellationToken), cancellationToken);
+
+    private async Task SuspendAsync(string name, CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var request = new NodeSuspensionRequest
         {
-            Node = Name, Length = For, Drain = Drain, DrainTimeout = DrainTimeout, Force = Force, Why = Reason, Actor = Caller.Name,
+            Node = name, Length = For, Drain = Drain, DrainTimeout = DrainTimeout, Force = Force, Why = Reason, Actor = Caller.Name,
         };
         var operation = await Cluster.PrepareAsync(request, cancellationToken);
         var plan = operation.Plan;
-        await new OperationPrompt(pipeline, operation, $"Suspension of {Name} in {plan.Cluster}")
+        await new OperationPrompt(pipeline, operation, $"Suspension of {name} in {plan.Cluster}")
         {
-            Change = $"Take node '{Name}' of cluster '{plan.Cluster}' out of service{(For is { } length ? $" for {length:c}" : "")}{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}",
-            Summary = report => $"Node '{Name}' {(report.Error is null ? "is out of service" : $"was not taken out of service: {report.Error}")}.",
+            Change = $"Take node '{name}' of cluster '{plan.Cluster}' out of service{(For is { } length ? $" for {length:c}" : "")}{(plan.To is { } to ? $", and move the primary to {to}" : "")}: {Reason}",
+            IsDisruptive = plan.To is not null,
+            Summary = report => $"Node '{name}' {(report.Error is null ? "is out of service" : $"was not taken out of service: {report.Error}")}.",
             Result = report => operation.Details ?? (object)report,
         }.RunAsync(cancellationToken);
         foreach (var session in operation.Details?.Sessions ?? [])
         {
             pipeline.Warning(string.Create(
-                CultureInfo.InvariantCulture, $"A session is left on '{Name}': pid {session.Pid} of {session.User} in {session.Database} ({session.Application}), {session.State}, for {session.AgeSeconds:0} s."));
+                CultureInfo.InvariantCulture, $"A session is left on '{name}': pid {session.Pid} of {session.User} in {session.Database} ({session.Application}), {session.State}, for {session.AgeSeconds:0} s."));
         }
     }
 }

@@ -60,7 +60,7 @@ public sealed class SuspendPgPoolerCommand : PoolerCmdlet
             var change = string.Create(
                 CultureInfo.InvariantCulture,
                 $"Pause pooler '{pooler.Name}' of cluster '{pooler.Cluster}' ({pooler.State}, {pooler.Clients} clients, leads to {pooler.PointsTo ?? "nowhere known"})");
-            if ((await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Suspend-PgPooler")).Yes)
+            if ((await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Suspend-PgPooler")).Yes)
             {
                 chosen.Add(pooler);
             }

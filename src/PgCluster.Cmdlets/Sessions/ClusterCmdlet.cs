@@ -119,6 +119,17 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         return missing is [var unknown, ..] ? throw NoSuchNode(unknown) : found;
     }
 
+    /// <summary>Does something for each node that <paramref name="names"/> match. One exact name is not looked up: the operation knows better what is wrong with it.</summary>
+    private protected async Task EachNodeAsync(string[] names, Func<string, Task> action, CancellationToken cancellationToken)
+    {
+        foreach (var name in names is [var only] && !WildcardPattern.ContainsWildcardCharacters(only) ? [Spelled(only)] : await NodesNamedAsync(names, cancellationToken))
+        {
+            await action(name);
+        }
+
+        string Spelled(string typed) => Session.Nodes.Contains(typed) ? typed : Session.Nodes.FirstOrDefault(n => n.Equals(typed, StringComparison.OrdinalIgnoreCase), typed);
+    }
+
     private protected PgClusterException NoSuchNode(string name) =>
         new(Reason.NodeNotFound, $"Cluster '{Session.Cluster}' has no node '{name}'; it has {string.Join(", ", Session.Nodes)}.") { Target = name };
 

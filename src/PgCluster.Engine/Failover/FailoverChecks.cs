@@ -112,7 +112,7 @@ public static class FailoverChecks
         return primary.Postgres?.ArchiverFailing == true || backlog > options.MaxArchiveBacklog
             ? new("Archiver", CheckStatus.Failed,
                 string.Create(CultureInfo.InvariantCulture, $"{backlog} WAL segments wait for archive_command{(primary.Postgres!.ArchiverFailing ? ", whose last run failed" : "")}; the limit is {options.MaxArchiveBacklog}"),
-                "a shutdown waits for the archiver: mend archive_command first")
+                "a shutdown waits for the archiver: repair archive_command first")
             : new("Archiver", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{backlog} WAL segments wait for archive_command"));
     }
 
@@ -169,7 +169,7 @@ public static class FailoverChecks
         {
             return new("EveryCommitVouchedFor", request.AllowDataLoss ? CheckStatus.Warning : CheckStatus.Failed,
                 "no synchronous policy is recorded under which a standby must have every acknowledged commit",
-                "accept that acknowledged commits may be lost by -AllowDataLoss", Reason.DataLossNotAllowed);
+                "give -AllowDataLoss to accept that acknowledged commits may be lost", Reason.DataLossNotAllowed);
         }
 
         // Of a standby that is down only its latest checkpoint is known, not what it has received.
@@ -183,7 +183,7 @@ public static class FailoverChecks
         return policy.InForce.All(p => Vouch(p) >= p.NeededToVouch)
             ? new("EveryCommitVouchedFor", CheckStatus.Passed, evidence)
             : new("EveryCommitVouchedFor", request.AllowDataLoss ? CheckStatus.Warning : CheckStatus.Failed, evidence,
-                "bring the missing standbys back, let the one that has most take over, or accept that acknowledged commits may be lost by -AllowDataLoss", Reason.DataLossNotAllowed);
+                "bring the missing standbys back, let the one that has most take over, or give -AllowDataLoss to accept that acknowledged commits may be lost", Reason.DataLossNotAllowed);
 
         static (int Timeline, Lsn Lsn) Position(PostgresStatus server) => (server.Timeline, server.Lsn ?? Lsn.Zero);
     }
@@ -193,7 +193,7 @@ public static class FailoverChecks
         if (target is null)
         {
             return new("Target", CheckStatus.Failed,
-                string.Join("; ", candidates.Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}")), "mend one of these nodes", Reason.NoEligibleCandidate);
+                string.Join("; ", candidates.Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}")), "repair one of these nodes", Reason.NoEligibleCandidate);
         }
 
         var verdict = candidates.FirstOrDefault(c => c.Node == target);
@@ -202,7 +202,7 @@ public static class FailoverChecks
             null => new("Target", CheckStatus.Failed, $"no node is named {target}; there are {string.Join(", ", candidates.Select(c => c.Node))}",
                 "name one of these", Reason.NodeNotFound),
             { Eligible: false } => new("Target", CheckStatus.Failed, $"{target} {string.Join(", ", verdict.Reasons)}",
-                "choose another -Target, or mend this node", Reason.TargetNotEligible),
+                "choose another -Target, or repair this node", Reason.TargetNotEligible),
             _ => new("Target", CheckStatus.Passed, $"{target}{(request.Target is null ? " is the best candidate" : "")}: {string.Join(", ", verdict.Reasons)}"),
         };
     }

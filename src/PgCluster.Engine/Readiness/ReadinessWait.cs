@@ -35,7 +35,7 @@ public sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapshot
         using var budget = new CancellationTokenSource(timeout, time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(budget.Token, cancellationToken);
         IReadOnlyList<NodeReadiness>? last = null;
-        var silence = "no look at them came to its end";
+        var silence = "no status check completed";
         try
         {
             while (true)

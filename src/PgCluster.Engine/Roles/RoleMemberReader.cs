@@ -31,7 +31,7 @@ public static class RoleMemberReader
         }
         catch (JsonException e)
         {
-            throw new PgClusterException(Reason.InvalidArgument, $"this is no JSON: {e.Message}", e);
+            throw new PgClusterException(Reason.InvalidArgument, $"not valid JSON: {e.Message}", e);
         }
     }
 

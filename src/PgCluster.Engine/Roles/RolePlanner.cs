@@ -238,7 +238,7 @@ public static class RolePlanner
             }
             else if (voters < _request.Voters)
             {
-                _warnings.Add(string.Create(CultureInfo.InvariantCulture, $"{voters} of the {_request.Voters} voters asked for: nobody else can be one"));
+                _warnings.Add(string.Create(CultureInfo.InvariantCulture, $"only {voters} of {_request.Voters} requested voters: nobody else can be one"));
             }
 
             _warnings.AddRange(_after.Where(m => m is { Role: MemberRole.Voter, IsOnline: false }).Select(m => $"{m.Name} is offline and stays a voter: nobody can take its place"));

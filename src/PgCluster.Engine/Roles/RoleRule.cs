@@ -200,7 +200,7 @@ public static class RoleRule
         return crowd != 0 ? crowd : Unspread.Compare(y.Merits, x.Merits);
     }
 
-    private static string TooFew(int there, int asked, string what) => string.Create(CultureInfo.InvariantCulture, $"there are {there} of the {asked} {what} asked for");
+    private static string TooFew(int there, int asked, string what) => string.Create(CultureInfo.InvariantCulture, $"only {there} of {asked} requested {what}");
 
     private static string TooMany(int there, int asked, string what, RoleMember member, int beside) => string.Create(
         CultureInfo.InvariantCulture,

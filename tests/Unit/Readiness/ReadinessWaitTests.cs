@@ -75,7 +75,7 @@ public sealed class ReadinessWaitTests
         _time.Advance(TimeSpan.FromMilliseconds(50));
 
         var error = await Assert.ThrowsAsync<PgClusterException>(() => waiting);
-        Assert.Equal((Reason.NodeNotReady, "not ready within 50ms: no look at them came to its end"), (error.Reason, error.Message));
+        Assert.Equal((Reason.NodeNotReady, "not ready within 50ms: no status check completed"), (error.Reason, error.Message));
     }
 
     [Fact]

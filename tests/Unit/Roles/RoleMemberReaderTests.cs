@@ -57,7 +57,7 @@ public sealed class RoleMemberReaderTests
     }
 
     [Theory]
-    [InlineData("[", "this is no JSON")]
+    [InlineData("[", "not valid JSON")]
     [InlineData("{}", "expected an array of members")]
     [InlineData("[1]", "expected an array of members")]
     [InlineData("""[{ "role": "spare" }]""", "a member has no name; its fields are role")]

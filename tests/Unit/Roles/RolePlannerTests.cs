@@ -74,12 +74,12 @@ public sealed class RolePlannerTests
         var members = Roster.Parse("1V 2V 3V-off");
 
         Assert.Equal(
-            ["2 of the 3 voters asked for: nobody else can be one", "3 is offline and stays a voter: nobody can take its place"],
+            ["only 2 of 3 requested voters: nobody else can be one", "3 is offline and stays a voter: nobody can take its place"],
             RolePlanner.Balance(members, Request).Warnings);
         var relaxed = RolePlanner.Balance(members, Request with { Mode = RoleMode.Relaxed });
         Assert.True(Assert.Single(relaxed.Changes).Degrades);
         Assert.Equal(
-            ["3 is offline and nobody can take its place: dropped, so that commits go on with 2 of 3 voters", "2 of the 3 voters asked for: nobody else can be one"],
+            ["3 is offline and nobody can take its place: dropped, so that commits go on with 2 of 3 voters", "only 2 of 3 requested voters: nobody else can be one"],
             relaxed.Warnings);
         Assert.Equal(["2 members are too few for 3 voters: ask for 2 voters and each is one"], RolePlanner.Balance(Roster.Parse("1V 2P"), Request).Warnings);
         Assert.Empty(RolePlanner.Balance(Roster.Parse("1V 2V 3V"), Request).Warnings);
@@ -88,7 +88,7 @@ public sealed class RolePlannerTests
     [Theory]
     [InlineData("1V 2V 3V-off 4S(0,15) 5S(0,5) 6S(0,10)", "6", "is a stand-by already; no voter: 5 has weight -5 and it has -10")]
     [InlineData("1V(0) 2V(1) 3V-off(2) 4S(0) 5S(1) 6S(2)", "4", "is a stand-by already; no voter: 6 is in another failure domain than 0")]
-    [InlineData("1V 2V 3P 4P", "4", "there are 0 of the 3 stand-bys asked for")]
+    [InlineData("1V 2V 3P 4P", "4", "only 0 of 3 requested stand-bys")]
     [InlineData("1V 2V 3V 4S 5S 6S 7P", "7", "no voter: the 3 voters that there are stay; no stand-by: the 3 stand-bys that there are stay")]
     [InlineData("1V 2V 3V 4S 5S 6P 7P", "7", "no voter: the 3 voters that there are stay; no stand-by: 6 goes before it by name")]
     [InlineData("1V 2P", "2", "no voter: 2 members are too few for 3 voters: ask for 2 voters and each is one; no stand-by: its primary is alone")]
@@ -101,7 +101,7 @@ public sealed class RolePlannerTests
     [InlineData("1V 2V 3V-off", "1", "is the primary")]
     [InlineData("1V 2V 3V-never 4S", "3", "3 is marked no_failover, so that no commit may wait for it")]
     [InlineData("1V(0,8) 2V(0,7) 3V(0,6) 4S(0) 5S(0) 6S(1)", "6", "failure domain 1 has no voter, and another has two")]
-    [InlineData("1V(0,8) 2V(0,7) 3V(0,6) 4S(0) 5S(0) 6S(1)", "2", "there are 4 voters and 3 are asked for; 3 of them are in failure domain 0; there are 2 of the 3 stand-bys asked for")]
+    [InlineData("1V(0,8) 2V(0,7) 3V(0,6) 4S(0) 5S(0) 6S(1)", "2", "there are 4 voters and 3 are asked for; 3 of them are in failure domain 0; only 2 of 3 requested stand-bys")]
     public void Every_member_has_its_reason(string state, string node, string why) =>
         Assert.Equal(why, RolePlanner.Balance(Roster.Parse(state), Request).Members.Single(m => m.Node == node).Why);
 

@@ -115,7 +115,7 @@ public sealed class RoleProperties
         Assert.Equal(Math.Min(request.StandBys, others), after.Count(m => m is { Role: MemberRole.StandBy, IsOnline: true, Suspended: null }));
         Assert.DoesNotContain(after, m => m is { Role: MemberRole.Voter, IsPrimary: false } and ({ NoFailover: true } or { Suspended: not null }));
         Assert.True(request.Mode == RoleMode.Strict || after.All(m => m.Role != MemberRole.Voter || m.IsOnline));
-        Assert.Equal(voters < request.Voters, plan.Warnings.Any(w => w.Contains("voters asked for: nobody else", StringComparison.Ordinal)));
+        Assert.Equal(voters < request.Voters, plan.Warnings.Any(w => w.Contains("requested voters: nobody else", StringComparison.Ordinal)));
     });
 
     [Fact]

@@ -67,8 +67,8 @@ public sealed class ConfigLoaderTests : IDisposable
     {
         var path = Path.Combine(_directory, "none.toml");
 
-        AssertRefused(path, "there is no such file");
-        AssertRefused(Path.Combine(_directory, "no", "such", "none.toml"), "there is no such file");
+        AssertRefused(path, "file not found");
+        AssertRefused(Path.Combine(_directory, "no", "such", "none.toml"), "file not found");
     }
 
     [Fact]
