@@ -202,7 +202,7 @@ Describe 'What the cluster knows of a node' -Tag Cluster {
         $before = (Get-PgClusterHistory -First 1).Id
         $output = $node | Set-PgClusterNode -Weight $node.Weight -WarningVariable warnings -WarningAction SilentlyContinue
         $output | Should -BeNullOrEmpty
-        $warnings | Should -Match "Node '$($node.Name)' of cluster .* is so already"
+        $warnings | Should -Match "Node '$($node.Name)' of cluster .* already has these settings"
         (Get-PgClusterHistory -First 1).Id | Should -Be $before
     }
 
