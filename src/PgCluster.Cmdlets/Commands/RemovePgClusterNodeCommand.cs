@@ -24,6 +24,6 @@ public sealed class RemovePgClusterNodeCommand : MembershipCmdlet
     {
         var request = new RemoveNodeRequest { Name = Name, StopServer = StopServer, Why = Reason, Actor = Caller.Name };
         var operation = await Cluster.PrepareAsync(request, cancellationToken);
-        await new OperationPrompt(pipeline, operation, $"Remove {operation.Plan.Node ?? Name} from cluster '{Cluster.Name}'").RunAsync(cancellationToken);
+        await new OperationPrompt(pipeline, operation, $"Remove {Spelled(Name)} from cluster '{Cluster.Name}'").RunAsync(cancellationToken);
     }
 }

@@ -126,9 +126,10 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         {
             await action(name);
         }
-
-        string Spelled(string typed) => Session.Nodes.Contains(typed) ? typed : Session.Nodes.FirstOrDefault(n => n.Equals(typed, StringComparison.OrdinalIgnoreCase), typed);
     }
+
+    /// <summary>A node's name as the cluster spells it; as typed when the session knows no such node.</summary>
+    private protected string Spelled(string typed) => Session.Nodes.Contains(typed) ? typed : Session.Nodes.FirstOrDefault(n => n.Equals(typed, StringComparison.OrdinalIgnoreCase), typed);
 
     private protected PgClusterException NoSuchNode(string name) =>
         new(Reason.NodeNotFound, $"Cluster '{Session.Cluster}' has no node '{name}'; it has {string.Join(", ", Session.Nodes)}.") { Target = name };
