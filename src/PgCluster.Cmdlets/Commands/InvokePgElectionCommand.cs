@@ -18,7 +18,7 @@ public sealed class InvokePgElectionCommand : ClusterCmdlet
     {
         var outlook = await Cluster.RehearseElectionAsync(cancellationToken);
         var change = $"Let {outlook.Winner ?? "nobody"} lead cluster '{outlook.Cluster}': {outlook.Evidence}";
-        var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Invoke-PgElection");
+        var (yes, whatIf) = await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Invoke-PgElection");
         if (whatIf)
         {
             await pipeline.WriteAsync(outlook);
@@ -32,7 +32,7 @@ public sealed class InvokePgElectionCommand : ClusterCmdlet
         if (outlook.Leader is { } leader)
         {
             throw new PgClusterException(
-                PgCluster.Reason.PlanStale, $"{leader} leads cluster '{outlook.Cluster}': there is nothing to elect. Invoke-PgFailover moves the primary.") { Target = leader };
+                PgCluster.Reason.PlanStale, $"{leader} leads cluster '{outlook.Cluster}': there is nothing to elect.") { Target = leader, Remedy = "To move the primary, run Invoke-PgFailover." };
         }
 
         if (outlook.Winner is null)

@@ -39,6 +39,8 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
 
     /// <summary>Options of its configuration by path, as in the file: @{ 'leader.ttl' = '3s' }.</summary>
     [Parameter]
+    [Alias("Option")]
+    [ArgumentCompleter(typeof(OptionCompleter))]
     public Hashtable? Setting { get; set; }
 
     /// <summary>Seconds until everything has to answer; 60 when not given, with Pacemaker 240.</summary>
@@ -66,7 +68,7 @@ public sealed class NewPgPlaygroundCommand : PlaygroundCmdlet
         var hosts = Manager == ClusterManager.Pacemaker ? $"{Nodes + 1} hosts with Pacemaker, " : "";
         var change = $"Make playground '{Name}' below {manager.BaseDirectory}: {hosts}{Nodes} PostgreSQL servers, {options.EtcdMemberCount} etcd, {Nodes + 1} PgBouncer and their agents"
             + (Tls ? "" : $". Without -Tls every user of this machine can write to its etcd, and so take over its servers{(Manager == ClusterManager.Pacemaker ? " and become root" : "")}");
-        if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "New-PgPlayground")).Yes)
+        if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "New-PgPlayground")).Yes)
         {
             return;
         }

@@ -42,7 +42,8 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
             catch (PgClusterException e)
             {
                 _failed = true;
-                await pipeline.WriteErrorAsync(ErrorTable.ToRecord(e, pooler.Name));
+                var remedy = e.Reason == Reason.LockHeld && pooler.Lease is not null ? $"Wait until the pause ends, or end it with Resume-PgPooler {pooler.Name}." : null;
+                await pipeline.WriteErrorAsync(ErrorTable.ToRecord(e, pooler.Name, remedy));
             }
         }
     }
@@ -60,7 +61,7 @@ public sealed class RestartPgPoolerCommand : PoolerCmdlet
         var change = string.Create(
             CultureInfo.InvariantCulture,
             $"Restart PgBouncer of pooler '{pooler.Name}' of cluster '{pooler.Cluster}' (process {plan.OldPid}, {plan.OldVersion}, {plan.Program}) {(plan.Rolling ? "after" : "under")} its {plan.Clients} clients{rolling}{lost}");
-        if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nDo you want to go on?", "Restart-PgPooler")).Yes)
+        if (!(await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Restart-PgPooler")).Yes)
         {
             return;
         }

@@ -99,6 +99,49 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
         _own.Clear();
     }
 
+    /// <summary>A session that is closed with the cmdlet.</summary>
+    private protected PgClusterSession OpenOwn(string file)
+    {
+        if (!_own.TryGetValue(file, out var session))
+        {
+            session = PgClusterSession.Open(file);
+            _own.Add(file, session);
+            _pipeline?.Verbose($"Opened cluster '{session.Cluster}' from {file} for this command.");
+        }
+
+        return session;
+    }
+
+    /// <summary>The nodes that <paramref name="names"/> match, as the cluster spells them; an exact name that matches none is thrown before any node is touched.</summary>
+    private protected async Task<List<string>> NodesNamedAsync(string[]? names, CancellationToken cancellationToken)
+    {
+        var (found, missing) = NamePattern.Select(await Cluster.GetNodeNamesAsync(cancellationToken), names, n => n);
+        return missing is [var unknown, ..] ? throw NoSuchNode(unknown) : found;
+    }
+
+    /// <summary>Does something for each node that <paramref name="names"/> match. One exact name is not looked up: the operation knows better what is wrong with it.</summary>
+    private protected async Task EachNodeAsync(string[] names, Func<string, Task> action, CancellationToken cancellationToken)
+    {
+        foreach (var name in names is [var only] && !WildcardPattern.ContainsWildcardCharacters(only) ? [Spelled(only)] : await NodesNamedAsync(names, cancellationToken))
+        {
+            await action(name);
+        }
+    }
+
+    /// <summary>A node's name as the cluster spells it; as typed when the session knows no such node.</summary>
+    private protected string Spelled(string typed) => Session.Nodes.Contains(typed) ? typed : Session.Nodes.FirstOrDefault(n => n.Equals(typed, StringComparison.OrdinalIgnoreCase), typed);
+
+    private protected PgClusterException NoSuchNode(string name) =>
+        new(Reason.NodeNotFound, $"Cluster '{Session.Cluster}' has no node '{name}'; it has {string.Join(", ", Session.Nodes)}.") { Target = name };
+
+    /// <summary>A row with one more property, for the heading of its view.</summary>
+    private protected static PSObject Noted(object row, string name, object value)
+    {
+        var noted = PSObject.AsPSObject(row);
+        noted.Properties.Add(new PSNoteProperty(name, value));
+        return noted;
+    }
+
     private PgClusterSession Resolve()
     {
         if (Connection is { } given)
@@ -117,14 +160,7 @@ public abstract class ClusterCmdlet : AsyncPgCmdlet
             throw ErrorTable.Own(ErrorTable.NotConnected, "No cluster is connected and none was named.");
         }
 
-        if (!_own.TryGetValue(file, out var session))
-        {
-            session = PgClusterSession.Open(file);
-            _own.Add(file, session);
-            _pipeline?.Verbose($"Opened cluster '{session.Cluster}' from {file} for this command.");
-        }
-
-        return _file is null ? Verified(session) : session;
+        return _file is null ? Verified(OpenOwn(file)) : OpenOwn(file);
     }
 
     private bool IsOfRecord(PgClusterSession? session) => _recordOf is null || string.Equals(session?.Cluster, _recordOf, StringComparison.OrdinalIgnoreCase);

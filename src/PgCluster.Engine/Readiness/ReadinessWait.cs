@@ -31,7 +31,7 @@ internal sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapsh
 
         using var budget = new TimeLimit(timeout, time, cancellationToken);
         IReadOnlyList<NodeReadiness>? last = null;
-        var silence = "no look at them came to its end";
+        var silence = "no status check completed";
         try
         {
             while (true)

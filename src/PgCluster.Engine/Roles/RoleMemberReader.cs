@@ -30,7 +30,7 @@ internal static class RoleMemberReader
         }
         catch (JsonException e)
         {
-            throw new PgClusterException(Reason.InvalidArgument, $"this is no JSON: {e.Message}", e);
+            throw new PgClusterException(Reason.InvalidArgument, $"not valid JSON: {e.Message}", e);
         }
     }
 
