@@ -103,8 +103,8 @@ internal static class FactsReader
         ORDER BY 1
         """;
 
-    private const string EventTriggers = """
-        SELECT e.evtname::text FROM pg_event_trigger e WHERE e.evtenabled <> 'D'
+    private const string EventTriggers = $"""
+        SELECT e.evtname::text FROM pg_event_trigger e WHERE e.evtenabled <> 'D' AND e.evtname <> '{WriteFence.TriggerName}'
           AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_event_trigger'::regclass AND d.objid = e.oid AND d.deptype = 'e')
         ORDER BY 1
         """;

@@ -108,6 +108,10 @@ internal sealed class Direction : IAsyncDisposable
             await engine.AbandonAsync(cancellationToken).ConfigureAwait(false);
         }
 
+        var connection = await Databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        await using var guard = connection.ConfigureAwait(false);
+        await NewTableRefusal.EndAsync(connection, cancellationToken).ConfigureAwait(false);
+
         // The rows of another target are not that run's.
         if (!await LeadsToTargetAsync(definition, cancellationToken).ConfigureAwait(false))
         {

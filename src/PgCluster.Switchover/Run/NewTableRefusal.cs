@@ -7,16 +7,21 @@ internal static class NewTableRefusal
 {
     private const string Function = $"{CatalogReader.OwnSchema}.refuse_table";
 
-    /// <summary>Refuses from the commit on every table that would have been moved.</summary>
+    /// <summary>
+    /// Refuses from the flip on every table that would have been moved. Whoever makes one locks the pointer's row, so weakly that only the flip
+    /// minds: either the flip sees the maker, or the maker waits and sees the flip.
+    /// </summary>
     internal static Task BeginAsync(NpgsqlConnection connection, SwitchoverOptions options, string message, CancellationToken cancellationToken)
     {
         var body = $"""
             BEGIN
-              IF EXISTS (SELECT FROM {CatalogReader.OwnSchema}.state WHERE current_state = 'use_next_db') AND EXISTS (
+              IF EXISTS (
                 SELECT FROM pg_event_trigger_ddl_commands() made JOIN pg_class c ON made.classid = 'pg_class'::regclass AND c.oid = made.objid
                   JOIN pg_namespace n ON n.oid = c.relnamespace
                 WHERE c.relkind IN ('r', 'p') AND {CatalogReader.WithValues(CatalogReader.Wanted, options)}) THEN
-                RAISE EXCEPTION USING ERRCODE = 'read_only_sql_transaction', MESSAGE = {TableName.Literal(message)};
+                IF (SELECT current_state FROM {CatalogReader.OwnSchema}.state FOR KEY SHARE) = 'use_next_db' THEN
+                  RAISE EXCEPTION USING ERRCODE = 'read_only_sql_transaction', MESSAGE = {TableName.Literal(message)};
+                END IF;
               END IF;
             END
             """;
@@ -35,5 +40,5 @@ internal static class NewTableRefusal
 
     /// <summary>Tables can be made again.</summary>
     internal static Task EndAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
-        Sql.ExecuteAsync(connection, $"DROP FUNCTION IF EXISTS {Function} CASCADE", cancellationToken);
+        !Sql.IsSuperuser(connection) ? Task.CompletedTask : Sql.ExecuteAsync(connection, $"DROP FUNCTION IF EXISTS {Function} CASCADE", cancellationToken);
 }

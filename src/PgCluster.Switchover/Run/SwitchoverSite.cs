@@ -53,6 +53,7 @@ internal sealed class SwitchoverSite(
             await SchemaOutline.KeepAsync(_session, runId, catalog.Outline, cancellationToken).ConfigureAwait(false);
         }
 
+        await NewTableRefusal.BeginAsync(_session, Options, RefusalFor(databases.TargetUri.ToString()), cancellationToken).ConfigureAwait(false);
         return Invariant($"lock {limits.ExecutorLock} held by backend {_session.ProcessID}");
     }
 
@@ -68,8 +69,13 @@ internal sealed class SwitchoverSite(
         try
         {
             var idle = $"UPDATE pgcluster_switchover.state SET current_state = 'idle', changed_at = clock_timestamp() WHERE current_state = 'in_progress' AND run_id = '{runId}'";
-            return await Sql.ExecuteAsync(session, idle, cancellationToken).ConfigureAwait(false) == 1
-                ? "the source stays in charge and is marked as idle" : "the target is in charge";
+            if (await Sql.ExecuteAsync(session, idle, cancellationToken).ConfigureAwait(false) != 1)
+            {
+                return "the target is in charge";
+            }
+
+            await NewTableRefusal.EndAsync(session, cancellationToken).ConfigureAwait(false);
+            return "the source stays in charge and is marked as idle";
         }
         catch (Exception e) when (e is NpgsqlException or InvalidOperationException)
         {
@@ -218,7 +224,6 @@ internal sealed class SwitchoverSite(
         try
         {
             var message = RefusalFor(databases.TargetUri.ToString());
-            await fence.UseAsync(source => NewTableRefusal.BeginAsync(source, Options, message, cancellationToken)).ConfigureAwait(false);
             await fence.FlipAsync(runId, message, source => _watch.RequireUnchangedAsync(source, cancellationToken), cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is NpgsqlException or OperationCanceledException or InvalidOperationException or TimeoutException)

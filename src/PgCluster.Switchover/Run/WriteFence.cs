@@ -73,6 +73,14 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
     {
         await StandStillAsync().ConfigureAwait(false);
         await RefuseAsync(_connection, _relations, message, cancellationToken).ConfigureAwait(false);
+        if (await Sql.ScalarAsync(_connection, "SELECT 1 FROM pgcluster_switchover.state FOR UPDATE SKIP LOCKED", cancellationToken).ConfigureAwait(false) is null)
+        {
+            // The last look can often name the session.
+            await last(_connection).ConfigureAwait(false);
+            throw new PgClusterException(
+                Reason.SchemaChanged, "a table is being made on the source, and would stay behind -- start again when that transaction has ended");
+        }
+
         var flip = $"UPDATE pgcluster_switchover.state SET current_state = 'use_next_db', changed_at = clock_timestamp() WHERE current_state = 'in_progress' AND run_id = '{runId}'";
         if (await Sql.ExecuteAsync(_connection, flip, cancellationToken).ConfigureAwait(false) != 1)
         {

@@ -277,7 +277,7 @@ internal sealed class SchemaTransfer(
     }
 
     /// <summary>Triggers of a run that goes on, or of the run before, stand on the application's tables.</summary>
-    private static bool IsOurs(SchemaEntry entry) => entry.Text.StartsWith("TRIGGER ", StringComparison.Ordinal)
+    private static bool IsOurs(SchemaEntry entry) => (entry.Is("TRIGGER") || entry.Is("EVENT TRIGGER"))
         && (entry.Text.Contains($" {ChangeTracking.RowTrigger}", StringComparison.Ordinal) || entry.Text.Contains($" {WriteFence.TriggerName} ", StringComparison.Ordinal));
 
     private async Task<Dictionary<(int Catalog, uint Oid), string>> IdentifyAsync(List<SchemaEntry> entries, CancellationToken cancellationToken) =>
