@@ -214,6 +214,7 @@ public sealed class SwitchoverClient : IAsyncDisposable
         var engine = taken.NewEngine(definition.Engine, catalog, definition.Options, RunLinks.Of(runId, taken.IsHome));
         await using var engineGuard = engine.ConfigureAwait(false);
         await engine.AbandonAsync(cancellationToken).ConfigureAwait(false);
+        await taken.OnSourceAsync(left => ReplicaTriggers.RestoreAsync(left, cancellationToken)).ConfigureAwait(false);
         return await GetStatusAsync(cancellationToken).ConfigureAwait(false);
     }
 

@@ -95,13 +95,7 @@ internal static class FactsReader
         ORDER BY 1
         """;
 
-    private const string ReplicaTriggers = $"""
-        SELECT n.nspname || '.' || c.relname || '.' || g.tgname
-        FROM pg_trigger g JOIN pg_class c ON c.oid = g.tgrelid JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_proc p ON p.oid = g.tgfoid
-        WHERE NOT g.tgisinternal AND g.tgenabled IN ('A', 'R')
-          AND p.pronamespace NOT IN (SELECT oid FROM pg_namespace WHERE nspname = 'pgcluster_switchover') AND {CatalogReader.Wanted}
-        ORDER BY 1
-        """;
+    private const string Triggers = $"SELECT n.nspname || '.' || c.relname || '.' || g.tgname FROM {ReplicaTriggers.Active} ORDER BY 1";
 
     private const string EventTriggers = $"""
         SELECT e.evtname::text FROM pg_event_trigger e WHERE e.evtenabled <> 'D' AND e.evtname <> '{WriteFence.TriggerName}'
@@ -312,7 +306,7 @@ internal static class FactsReader
             Tablespaces = [.. relations.Select(r => r.Tablespace).Where(t => t.Length > 0).Distinct()],
             OidColumns = await NamesAsync(OidColumns).ConfigureAwait(false),
             EventTriggers = await NamesAsync(EventTriggers).ConfigureAwait(false),
-            ReplicaTriggers = await NamesAsync(ReplicaTriggers).ConfigureAwait(false),
+            ReplicaTriggers = await NamesAsync(Triggers).ConfigureAwait(false),
             Publications = await NamesAsync(Publications).ConfigureAwait(false),
             LongestTransaction = (await ListAsync(LongestTransaction, Transaction).ConfigureAwait(false)).FirstOrDefault(),
             Prepared = await ListAsync(Prepared, Transaction).ConfigureAwait(false),

@@ -282,15 +282,10 @@ internal static partial class SwitchoverPreflight
         yield return Some("TargetEventTriggers", CheckStatus.Warning, target.EventTriggers,
             "event triggers of the target fire when the run makes or drops objects there",
             "see that they let that pass");
-        yield return Some("TargetTriggers", CheckStatus.Failed, target.ReplicaTriggers,
-            "triggers ENABLE ALWAYS or REPLICA on the target would act on carried rows a second time",
-            "ALTER TABLE … DISABLE TRIGGER until the switchover is done");
-        if (options.WayBack || options.CopySchema)
+        yield return Muted("TargetTriggers", target);
+        if (options.WayBack)
         {
-            yield return Some("SourceTriggers", options.CopySchema ? CheckStatus.Failed : CheckStatus.Warning, source.ReplicaTriggers,
-                options.CopySchema ? "triggers ENABLE ALWAYS or REPLICA would come over with the schema and act on carried rows a second time"
-                    : "triggers ENABLE ALWAYS or REPLICA on the source act on rows that flow back",
-                "ALTER TABLE … DISABLE TRIGGER, or ENABLE TRIGGER without ALWAYS");
+            yield return Muted("SourceTriggers", source);
         }
 
         yield return Some("Tablespaces", CheckStatus.Warning, options.CopySchema ? source.Tablespaces : [],
@@ -303,6 +298,10 @@ internal static partial class SwitchoverPreflight
             yield return check;
         }
     }
+
+    private static PreflightCheck Muted(string name, DatabaseFacts side) => Some(name, CheckStatus.Failed,
+        [.. side.ReplicaTriggers.Where(t => side.NotOwned.Any(table => t.StartsWith(table + ".", StringComparison.Ordinal)))],
+        $"triggers ENABLE ALWAYS or REPLICA would act on carried rows a second time, and {side.User} may not mute them", "connect as the owner of their tables");
 
     private static IEnumerable<PreflightCheck> ForeignKeys(DatabaseFacts source)
     {

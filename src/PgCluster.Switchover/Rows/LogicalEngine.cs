@@ -194,6 +194,12 @@ internal sealed class LogicalEngine(
             await _link.SettleAsync(time, cancellationToken).ConfigureAwait(false);
         }
 
+        if (options.CopySchema)
+        {
+            // Triggers come next too, and are muted only when all are there.
+            await _link.HaltAsync(time, cancellationToken).ConfigureAwait(false);
+        }
+
         static IEnumerable<TableName> Keyed(SwitchoverCatalog catalog) => catalog.Tables.Where(t => t.Key.Count > 0).Select(t => t.Name);
     }
 

@@ -193,6 +193,16 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
     /// <summary>Stops applying; the slot goes on keeping.</summary>
     internal Task DisableAsync(CancellationToken cancellationToken) => Sql.ExecuteAsync(to, $"ALTER SUBSCRIPTION {Quoted} DISABLE", cancellationToken);
 
+    /// <summary>The same, and returns when the worker has ended.</summary>
+    internal async Task HaltAsync(TimeProvider time, CancellationToken cancellationToken)
+    {
+        await DisableAsync(cancellationToken).ConfigureAwait(false);
+        while (await Sql.ScalarAsync(to, $"SELECT max(pid) FROM pg_stat_subscription WHERE subname = {Literal}", cancellationToken).ConfigureAwait(false) is not null)
+        {
+            await Task.Delay(SlowPoll, time, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
     /// <summary>Takes all three away, as far as they are there.</summary>
     internal async Task RemoveAsync(TimeProvider time, CancellationToken cancellationToken)
     {

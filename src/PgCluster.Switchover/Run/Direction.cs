@@ -121,6 +121,7 @@ internal sealed class Direction : IAsyncDisposable
         var site = new SwitchoverSite(Databases, catalog, definition, _limits, runId, _time);
         await using var siteGuard = site.ConfigureAwait(false);
         await site.ClearTargetAsync(cancellationToken).ConfigureAwait(false);
+        await OnTargetAsync(target => ReplicaTriggers.RestoreAsync(target, cancellationToken)).ConfigureAwait(false);
     }
 
     /// <summary>What the target lacks; null when nothing flows to it.</summary>

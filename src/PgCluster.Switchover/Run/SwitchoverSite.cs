@@ -54,6 +54,7 @@ internal sealed class SwitchoverSite(
         }
 
         await NewTableRefusal.BeginAsync(_session, Options, RefusalFor(databases.TargetUri.ToString()), cancellationToken).ConfigureAwait(false);
+        await MuteTargetAsync(cancellationToken).ConfigureAwait(false);
         return Invariant($"lock {limits.ExecutorLock} held by backend {_session.ProcessID}");
     }
 
@@ -139,8 +140,12 @@ internal sealed class SwitchoverSite(
     }
 
     /// <inheritdoc/>
-    public async Task<string> FinishSchemaAsync(CancellationToken cancellationToken) =>
-        await _schema.PostDataAsync(cancellationToken).ConfigureAwait(false);
+    public async Task<string> FinishSchemaAsync(CancellationToken cancellationToken)
+    {
+        var said = await _schema.PostDataAsync(cancellationToken).ConfigureAwait(false);
+        await MuteTargetAsync(cancellationToken).ConfigureAwait(false);
+        return said;
+    }
 
     /// <inheritdoc/>
     public Task<string> VerifyAsync(Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken) =>
@@ -194,6 +199,7 @@ internal sealed class SwitchoverSite(
         }
 
         await SwitchoverObjects.DefineAsync(target, runId, (definition with { Arrived = true }).ToJson(), cancellationToken).ConfigureAwait(false);
+        await ReplicaTriggers.RestoreAsync(target, cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
         return _targetMessage is null ? "it takes writes" : "it takes writes again";
     }
@@ -201,6 +207,7 @@ internal sealed class SwitchoverSite(
     /// <inheritdoc/>
     public async Task<string> CloseTargetAsync(CancellationToken cancellationToken)
     {
+        await MuteTargetAsync(cancellationToken).ConfigureAwait(false);
         if (_targetMessage is not { } message)
         {
             return "nobody was sent there";
@@ -224,7 +231,7 @@ internal sealed class SwitchoverSite(
         try
         {
             var message = RefusalFor(databases.TargetUri.ToString());
-            await fence.FlipAsync(runId, message, source => _watch.RequireUnchangedAsync(source, cancellationToken), cancellationToken).ConfigureAwait(false);
+            await fence.FlipAsync(runId, message, LastAsync, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is NpgsqlException or OperationCanceledException or InvalidOperationException or TimeoutException)
         {
@@ -234,6 +241,12 @@ internal sealed class SwitchoverSite(
 
         _fence = null;
         return $"{databases.SourceUri} refuses writes, {databases.TargetUri} is in charge";
+
+        async Task LastAsync(NpgsqlConnection source)
+        {
+            await _watch.RequireUnchangedAsync(source, cancellationToken).ConfigureAwait(false);
+            await (Options.WayBack ? ReplicaTriggers.MuteAsync(source, Options, cancellationToken) : Task.CompletedTask).ConfigureAwait(false);
+        }
     }
 
     /// <inheritdoc/>
@@ -254,6 +267,10 @@ internal sealed class SwitchoverSite(
             cancellationToken, ("objects", before.Objects.ToArray())).ConfigureAwait(false);
         return await _schema.PreDataAsync(cancellationToken).ConfigureAwait(false);
     }
+
+    private Task<int> MuteTargetAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync(
+        "Muting the target's triggers",
+        () => Sql.OnAsync(databases.Target, target => ReplicaTriggers.MuteAsync(target, Options, cancellationToken), cancellationToken));
 
     private static string RefusalFor(string next) => $"this database was switched over: the application's database is {next} now";
 

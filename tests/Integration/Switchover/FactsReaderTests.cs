@@ -83,7 +83,7 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
 
             var checks = SwitchoverPreflight.Assess(facts, options with { Stop = SwitchoverStop.Gate }).Checks;
             Assert.Superset(
-                new HashSet<string> { "SourceState", "Encoding", "TargetEmpty", "PreparedTransactions", "Gate", "Extensions", "TargetTriggers" },
+                new HashSet<string> { "SourceState", "Encoding", "TargetEmpty", "PreparedTransactions", "Gate", "Extensions" },
                 checks.Where(c => c.Status == CheckStatus.Failed).Select(c => c.Name).ToHashSet());
             Assert.Superset(
                 new HashSet<string> { "LargeObjects", "MaterializedViews", "ForeignTables", "OidColumns", "SourceEventTriggers", "Publications", "Roles" },

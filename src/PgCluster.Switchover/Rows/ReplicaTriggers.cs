@@ -1,0 +1,57 @@
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>
+/// Triggers that are ENABLE ALWAYS or REPLICA would act on carried rows a second time, so they are muted in the database that is not in charge.
+/// What they were is kept there, for another process to put back.
+/// </summary>
+internal static class ReplicaTriggers
+{
+    /// <summary>Those triggers g of tables c. A row trigger fires by its state on the partition, where it is internal before PostgreSQL 15.</summary>
+    internal const string Active = $"""
+        pg_trigger g JOIN pg_class c ON c.oid = g.tgrelid JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_proc p ON p.oid = g.tgfoid
+        WHERE g.tgenabled IN ('A', 'R') AND (NOT g.tgisinternal OR g.tgconstraint = 0) AND (c.relkind = 'r' OR (c.relkind = 'p' AND g.tgtype & 1 = 0))
+          AND p.pronamespace NOT IN (SELECT oid FROM pg_namespace WHERE nspname = '{CatalogReader.OwnSchema}') AND {CatalogReader.Wanted}
+        """;
+
+    private const string Memory = $"{CatalogReader.OwnSchema}.muted_triggers";
+
+    private const string Mute = $"""
+        SELECT format('INSERT INTO {Memory} VALUES (%1$L, %2$L, %3$L, %4$L); ALTER TABLE ONLY %1$I.%2$I %5$s TRIGGER %3$I;', n.nspname, c.relname, g.tgname,
+          CASE g.tgenabled WHEN 'A' THEN 'ALWAYS' ELSE 'REPLICA' END, CASE g.tgenabled WHEN 'A' THEN 'ENABLE' ELSE 'DISABLE' END)
+        FROM {Active}
+        """;
+
+    private const string Restore = $"""
+        SELECT format('ALTER TABLE ONLY %s ENABLE %s TRIGGER %I;', tgrelid::regclass, CASE was WHEN 'ALWAYS' THEN was ELSE 'REPLICA' END, tgname)
+        FROM {Memory} JOIN pg_trigger ON tgrelid = to_regclass(format('%I.%I', schema, relation)) AND tgname = name
+        """;
+
+    /// <summary>Mutes them; for ordinary sessions nothing changes. Returns how many they were.</summary>
+    internal static async Task<int> MuteAsync(NpgsqlConnection connection, SwitchoverOptions options, CancellationToken cancellationToken)
+    {
+        var statements = await Sql.QueryAsync(connection, CatalogReader.WithValues(Mute, options), row => row.GetString(0), cancellationToken).ConfigureAwait(false);
+        if (statements.Count > 0)
+        {
+            await Sql.ExecuteAsync(
+                connection, $"CREATE TABLE IF NOT EXISTS {Memory} (schema text, relation text, name text, was text); {string.Concat(statements)}",
+                cancellationToken).ConfigureAwait(false);
+        }
+
+        return statements.Count;
+    }
+
+    /// <summary>Puts back those that are still there. Returns how many.</summary>
+    internal static async Task<int> RestoreAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        if (await Sql.ScalarAsync<bool>(connection, $"SELECT to_regclass('{Memory}') IS NULL", cancellationToken).ConfigureAwait(false))
+        {
+            return 0;
+        }
+
+        var statements = await Sql.QueryAsync(connection, Restore, row => row.GetString(0), cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, $"{string.Concat(statements)} DROP TABLE {Memory}", cancellationToken).ConfigureAwait(false);
+        return statements.Count;
+    }
+}
