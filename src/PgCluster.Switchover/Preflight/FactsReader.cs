@@ -155,7 +155,7 @@ internal static class FactsReader
             };
             return source is null || target is null || sides.Any(s => s.Problem != DatabaseProblem.None)
                 ? facts
-                : await TogetherAsync(source, target, facts, options, cancellationToken).ConfigureAwait(false);
+                : await TogetherAsync(source, target, facts, options, time, cancellationToken).ConfigureAwait(false);
         }
         finally
         {
@@ -323,7 +323,7 @@ internal static class FactsReader
 
     /// <summary>What only both together show: whether they are one, whether they reach each other, and whether the tables that will be filled are empty.</summary>
     private static async Task<SwitchoverFacts> TogetherAsync(
-        NpgsqlDataSource source, NpgsqlDataSource target, SwitchoverFacts facts, SwitchoverOptions options, CancellationToken cancellationToken)
+        NpgsqlDataSource source, NpgsqlDataSource target, SwitchoverFacts facts, SwitchoverOptions options, TimeProvider time, CancellationToken cancellationToken)
     {
         var side = facts.Source;
         try
@@ -332,6 +332,11 @@ internal static class FactsReader
             await using var holderGuard = holder.ConfigureAwait(false);
             var logical = options.Engine != SwitchoverEngine.Changelog;
             var from = facts.Source.Catalog.Tables.Count == 0 ? facts.Source : await Trials.OfRowsAsync(holder, facts.Source, options, cancellationToken).ConfigureAwait(false);
+            if (options.CopySchema && from.Catalog.ForeignKeys.Count > 0)
+            {
+                facts = facts with { Orphans = await Orphans.FindAsync(holder, options, time, cancellationToken).ConfigureAwait(false) };
+            }
+
             if (logical && options.WayBack)
             {
                 from = await Trials.OfSubscriptionAsync(holder, from, facts.Target, options.TargetUri, options.TargetUriForSource, cancellationToken).ConfigureAwait(false);

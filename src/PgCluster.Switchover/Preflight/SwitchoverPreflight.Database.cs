@@ -33,6 +33,11 @@ internal static partial class SwitchoverPreflight
             @"set them on the target where the application needs them: \drds and \l+ in psql show them");
         yield return Some("IndexExpressions", CheckStatus.Failed, [.. source.PathBound.Where(e => e.IsIndex && options.CopySchema).Select(e => e.Text)],
             "indexes that cannot be built with the empty search_path of pg_restore", OwnPath);
+        yield return facts.Orphans.Found.Count > 0
+            ? Some("Orphans", CheckStatus.Failed, facts.Orphans.Found, "foreign keys with rows that have no parent, so that the target would refuse them",
+                "add the parents or delete the rows on the source, or make the foreign keys anew as NOT VALID") with { Reason = Reason.DataRejected }
+            : Some("Orphans", CheckStatus.Warning, facts.Orphans.Unchecked, "foreign keys whose rows could not be checked in time; the target checks them after the copy",
+                "if it refuses one, correct the rows on the source and start again: the copy is kept");
         yield return Some("MutableChecks", CheckStatus.Warning, source.MutableChecks,
             "checks whose functions may read other tables, and then refuse rows that are copied before those", "drop them for the switchover, and add them again after it");
         yield return Some("UnknownEncoding", CheckStatus.Warning, [.. source.Catalog.Tables.Where(t => source.Encoding == "SQL_ASCII" && !t.Binary).Select(t => $"{t.Name}")],

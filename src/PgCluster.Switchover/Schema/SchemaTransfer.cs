@@ -248,10 +248,19 @@ internal sealed class SchemaTransfer(
             cancellationToken).ConfigureAwait(false);
     }
 
-    private Task<string> RunAsync(
-        string program, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string?> environment, CancellationToken cancellationToken) =>
-        ProgramRunner.RunCheckedAsync(
-            new ProgramCommand(program, arguments) { Environment = environment }, Reason.PreflightFailed, Timeout.InfiniteTimeSpan, time, cancellationToken);
+    private async Task<string> RunAsync(
+        string program, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string?> environment, CancellationToken cancellationToken)
+    {
+        var command = new ProgramCommand(program, arguments) { Environment = environment };
+        var (code, output, error) = await ProgramRunner.RunAsync(command, Timeout.InfiniteTimeSpan, time, cancellationToken).ConfigureAwait(false);
+        var said = Invariant($"'{program}' failed with exit code {code}: {error.Trim()}");
+
+        // The programs give no SQLSTATE.
+        return code == 0 ? output
+            : error.Contains("violates foreign key", StringComparison.Ordinal) || error.Contains("could not create unique index", StringComparison.Ordinal)
+                ? throw new PgClusterException(Reason.DataRejected, $"{said} -- correct those rows on the source and start again")
+                : throw new PgClusterException(Reason.PreflightFailed, said);
+    }
 
     private async Task<List<SchemaEntry>> EntriesAsync(SchemaTool tool, IReadOnlyList<string> arguments, CancellationToken cancellationToken)
     {
