@@ -377,12 +377,12 @@ internal static class FactsReader
 
     private static async Task<IReadOnlyList<string>> NotEmptyAsync(NpgsqlConnection connection, SwitchoverFacts facts, CancellationToken cancellationToken)
     {
-        var there = facts.Target.Catalog.Tables.Select(t => t.Name).ToHashSet();
+        var there = facts.Target.Catalog.Tables.ToDictionary(t => t.Name, t => t.UsersRows);
         var closed = facts.Target.NotReadable.ToHashSet(StringComparer.Ordinal);
         var found = new List<string>();
-        foreach (var tables in facts.Source.Catalog.Tables.Select(t => t.Name).Where(n => there.Contains(n) && !closed.Contains($"{n}")).Chunk(TablesAtOnce))
+        foreach (var tables in facts.Source.Catalog.Tables.Select(t => t.Name).Where(n => there.ContainsKey(n) && !closed.Contains($"{n}")).Chunk(TablesAtOnce))
         {
-            var sql = string.Join(" UNION ALL ", tables.Select(n => $"SELECT {TableName.Literal($"{n}")}::text WHERE EXISTS (SELECT FROM ONLY {n.Sql})"));
+            var sql = string.Join(" UNION ALL ", tables.Select(n => $"SELECT {TableName.Literal($"{n}")}::text WHERE EXISTS (SELECT FROM ONLY {n.Sql} {there[n]})"));
             found.AddRange(await ListAsync(connection, sql, null, row => row.GetString(0), cancellationToken).ConfigureAwait(false));
         }
 

@@ -38,6 +38,9 @@ internal static partial class SwitchoverPreflight
                 "add the parents or delete the rows on the source, or make the foreign keys anew as NOT VALID") with { Reason = Reason.DataRejected }
             : Some("Orphans", CheckStatus.Warning, facts.Orphans.Unchecked, "foreign keys whose rows could not be checked in time; the target checks them after the copy",
                 "if it refuses one, correct the rows on the source and start again: the copy is kept");
+        var sameVersions = source.Extensions.All(e => e.Value == (target.Extensions.GetValueOrDefault(e.Key) ?? target.AvailableExtensions.GetValueOrDefault(e.Key)));
+        yield return Some("ExtensionTables", CheckStatus.Warning, [.. source.Catalog.Tables.Where(t => t.OfExtension && !sameVersions).Select(t => $"{t.Name}")],
+            "tables of extensions get the source's rows, in place of those that another version on the target brings", "exclude them to keep the target's rows");
         yield return Some("MutableChecks", CheckStatus.Warning, source.MutableChecks,
             "checks whose functions may read other tables, and then refuse rows that are copied before those", "drop them for the switchover, and add them again after it");
         yield return Some("UnknownEncoding", CheckStatus.Warning, [.. source.Catalog.Tables.Where(t => source.Encoding == "SQL_ASCII" && !t.Binary).Select(t => $"{t.Name}")],

@@ -185,7 +185,7 @@ internal static partial class SwitchoverPreflight
         if (options.CopySchema)
         {
             yield return SchemaToolRule.Check(facts.DumpMajor, source.Major, target.Major);
-            var there = target.Catalog.Tables.Select(t => t.Name).Concat(target.Catalog.Parents).ToHashSet();
+            var there = target.Catalog.Tables.Where(t => !t.OfExtension).Select(t => t.Name).Concat(target.Catalog.Parents).ToHashSet();
             string[] both = [.. source.Catalog.Tables.Select(t => t.Name).Concat(source.Catalog.Parents).Where(there.Contains).Select(n => $"{n}")];
             yield return facts.Resumes && both.Length > 0
                 ? Pass("TargetSchema", Invariant($"{both.Length} tables are there from the interrupted run"))
@@ -199,14 +199,15 @@ internal static partial class SwitchoverPreflight
                 ? Some("Schema", CheckStatus.Failed, Texts(differences.Where(d => d.Refuses)), "differences of the schema that would lose or refuse rows",
                     "bring the target's schema in line, or use CopySchema with an empty target")
                 : Some("Schema", CheckStatus.Warning, Texts(differences), "differences of the schema that no row fails on", "see whether they are meant");
-            var carried = source.Catalog.Tables.Select(t => $"{t.Name}").ToHashSet();
-            var filled = target.NotEmpty.Where(carried.Contains).ToArray();
-            yield return facts.Resumes && filled.Length > 0
-                ? Pass("TargetEmpty", Invariant($"{filled.Length} tables hold rows of the interrupted run"))
-                : options.TruncateTarget
-                ? Some("TargetEmpty", CheckStatus.Warning, filled, "tables of the target hold rows, which will be removed", "see that nobody needs them")
-                : Some("TargetEmpty", CheckStatus.Failed, filled, "tables of the target that hold rows", "empty them, or use TruncateTarget");
         }
+
+        var carried = source.Catalog.Tables.Where(t => t.OfExtension || !options.CopySchema).Select(t => $"{t.Name}").ToHashSet();
+        var filled = target.NotEmpty.Where(carried.Contains).ToArray();
+        yield return facts.Resumes && filled.Length > 0
+            ? Pass("TargetEmpty", Invariant($"{filled.Length} tables hold rows of the interrupted run"))
+            : options.TruncateTarget
+            ? Some("TargetEmpty", CheckStatus.Warning, filled, "tables of the target hold rows, which will be removed", "see that nobody needs them")
+            : Some("TargetEmpty", CheckStatus.Failed, filled, "tables of the target that hold rows", "empty them, or use TruncateTarget");
 
         yield return Warn("DiskSpace",
             Invariant($"the tables have {source.Catalog.Tables.Sum(t => t.Bytes) / 1048576.0:0.0} MiB without indexes")

@@ -91,7 +91,7 @@ internal sealed class ChangeSync : IAsyncDisposable
 
         // A table that was dropped since has no rows to bring.
         var known = changed.Where(c => _tables.ContainsKey(c.Oid)).ToList();
-        foreach (var (oid, truncate, _, keys, _) in known.Where(c => c.Keys > 0))
+        foreach (var (oid, truncate, _, keys, _) in known.Where(c => c.Keys > 0).OrderBy(c => !_tables[c.Oid].OfExtension))
         {
             var table = _tables[oid];
             await PrepareAsync(table, cancellationToken).ConfigureAwait(false);
@@ -99,6 +99,11 @@ internal sealed class ChangeSync : IAsyncDisposable
             deletes.Add($"DELETE FROM ONLY {table.Name.Sql} AS t USING {Keys(table)} AS k WHERE {SameKey(table)}");
             var columns = Columns(table);
             inserts.Add($"INSERT INTO {table.Name.Sql} ({columns}) OVERRIDING SYSTEM VALUE SELECT {columns} FROM {Rows(table)}");
+            if (table.OfExtension)
+            {
+                // Values of the tables that follow may need these rows to be read at all.
+                await Sql.ExecuteAsync(_target, [deletes[^1], inserts[^1]], cancellationToken).ConfigureAwait(false);
+            }
         }
 
         await TargetTables.TruncateAsync(_target, [.. known.Where(c => c.Truncated).Select(c => _tables[c.Oid].Name)], cancellationToken).ConfigureAwait(false);

@@ -93,13 +93,16 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
 
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using var reporting = new CancellationTokenSource();
-        var queue = new ConcurrentQueue<CopyPart>(parts);
         var failures = new ConcurrentQueue<Exception>();
         var report = ReportAsync(meter, progress, reporting.Token);
         try
         {
-            await Task.WhenAll(Enumerable.Range(0, Math.Min(Math.Clamp(request.Jobs, 1, 64), parts.Count)).Select(_ => WorkAsync(
-                queue, failures, snapshot, request.Run, part => part.Count == 1 && !referenced.Contains(part.Table.Name), meter, stop))).ConfigureAwait(false);
+            // Tables of extensions first: PostGIS looks into its own for each value that it takes.
+            foreach (var queue in parts.GroupBy(p => !p.Table.OfExtension).OrderBy(g => g.Key).Select(g => new ConcurrentQueue<CopyPart>(g)))
+            {
+                await Task.WhenAll(Enumerable.Range(0, Math.Min(Math.Clamp(request.Jobs, 1, 64), queue.Count)).Select(_ => WorkAsync(
+                    queue, failures, snapshot, request.Run, part => part.Count == 1 && !referenced.Contains(part.Table.Name), meter, stop))).ConfigureAwait(false);
+            }
         }
         finally
         {
@@ -139,9 +142,9 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
             cancellationToken).ConfigureAwait(false);
 
         var known = await ReadKnownAsync(target, request.Run, cancellationToken).ConfigureAwait(false);
-        var missing = catalog.Tables.Select(t => t.Name)
-            .Where(t => !(request.KeepCopied && known.TryGetValue(t, out var complete) && complete))
-            .ToDictionary(t => t, t => request.Truncate || known.ContainsKey(t));
+        var missing = catalog.Tables
+            .Where(t => !(request.KeepCopied && known.GetValueOrDefault(t.Name)))
+            .ToDictionary(t => t.Name, t => request.Truncate || t.OfExtension || known.ContainsKey(t.Name));
         await TargetTables.TruncateAsync(target, [.. missing.Where(t => t.Value).Select(t => t.Key)], cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(
             target,

@@ -109,7 +109,7 @@ internal sealed class SwitchoverSite(
         // It came over whole or not at all, so one look tells what an interrupted run has done.
         var target = await CatalogReader.ReadAsync(databases.Target, Options, cancellationToken).ConfigureAwait(false);
         var there = target.Tables.Select(t => t.Name).ToHashSet();
-        return catalog.Tables.Count > 0 && catalog.Tables.All(t => there.Contains(t.Name))
+        return catalog.Tables.Any(t => !t.OfExtension) && catalog.Tables.All(t => there.Contains(t.Name))
             ? "brought over before"
             : await BringSchemaFirstAsync(cancellationToken).ConfigureAwait(false);
     }
@@ -118,7 +118,8 @@ internal sealed class SwitchoverSite(
     /// <param name="cancellationToken">Ends the wait.</param>
     public async Task ClearTargetAsync(CancellationToken cancellationToken)
     {
-        if (await Sql.ScalarAsync(databases.Target, $"SELECT to_regclass('{SchemaBefore}')::text", cancellationToken).ConfigureAwait(false) is not null)
+        var broughtSchema = await Sql.ScalarAsync(databases.Target, $"SELECT to_regclass('{SchemaBefore}')::text", cancellationToken).ConfigureAwait(false) is not null;
+        if (broughtSchema)
         {
             var before = await Sql.ListAsync(databases.Target, $"SELECT object FROM {SchemaBefore}", cancellationToken).ConfigureAwait(false);
             using (var schema = new SchemaTransfer(databases, Options, new SchemaInventory(before), time))
@@ -127,7 +128,6 @@ internal sealed class SwitchoverSite(
             }
 
             await Sql.ExecuteAsync(databases.Target, $"DROP TABLE IF EXISTS {SchemaBefore}", cancellationToken).ConfigureAwait(false);
-            return;
         }
 
         var there = await CatalogReader.ReadAsync(databases.Target, Options, cancellationToken).ConfigureAwait(false);
@@ -135,8 +135,9 @@ internal sealed class SwitchoverSite(
         var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = target.ConfigureAwait(false);
         await SwitchoverSession.BeginApplyAsync(target, durable: true, cancellationToken).ConfigureAwait(false);
-        await TargetTables.TruncateAsync(target, [.. there.Tables.Select(t => t.Name).Where(ours.Contains)], cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
+        var filled = there.Tables.Where(t => ours.Contains(t.Name)).ToLookup(t => t.OfExtension);
+        await TargetTables.TruncateAsync(target, broughtSchema ? [] : [.. filled[false].Select(t => t.Name)], cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(target, [.. filled[true].Select(t => $"DELETE FROM ONLY {t.Name.Sql} {t.UsersRows}"), "COMMIT"], cancellationToken).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>

@@ -39,7 +39,8 @@ internal static class CatalogReader
           ARRAY (SELECT s.nspname::text FROM pg_index i, unnest(i.indclass::oid[]) WITH ORDINALITY AS k (class, place), pg_opclass o, pg_namespace s
             WHERE i.indrelid = c.oid AND o.oid = k.class AND s.oid = (SELECT typnamespace FROM pg_type WHERE oid = o.opcintype)
               AND CASE WHEN c.relreplident = 'i' THEN i.indisreplident ELSE i.indisprimary END
-            ORDER BY k.place)
+            ORDER BY k.place),
+          (SELECT x.extcondition[array_position(x.extconfig, c.oid)] FROM pg_extension x WHERE c.oid = ANY (x.extconfig) LIMIT 1)
         FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
         WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND {Wanted}
         ORDER BY n.nspname, c.relname
@@ -144,6 +145,7 @@ internal static class CatalogReader
             Key = row.GetFieldValue<string[]>(9),
             PartitionBound = row.GetString(10),
             KeyOperatorSchemas = row.GetFieldValue<string[]>(11),
+            UsersRows = row.IsDBNull(12) ? null : row.GetString(12),
             Columns = [.. columns[row.GetFieldValue<uint>(0)]],
         }).ConfigureAwait(false);
         var sequences = await ListAsync(

@@ -58,6 +58,12 @@ internal sealed record SwitchoverTable
     /// <summary>The partitioned table it is a leaf of, and its bounds; empty when it is none.</summary>
     public string PartitionBound { get; init; } = "";
 
+    /// <summary>For a table of an extension the WHERE clause, which may be empty, of the rows that the extension did not bring; else null.</summary>
+    public string? UsersRows { get; init; }
+
+    /// <summary>True when CREATE EXTENSION makes it, and may fill it.</summary>
+    public bool OfExtension => UsersRows is not null;
+
     /// <summary>Rows by the server's statistics; -1 when it has none.</summary>
     public long EstimatedRows { get; init; }
 
