@@ -23,15 +23,30 @@ public sealed class LibpqUri
         "sslcompression", "sslsni", "krbsrvname", "gsslib", "gssdelegation", "load_balance_hosts", "min_protocol_version", "max_protocol_version",
     ];
 
+    // As libpq has them: lists with commas, in which an empty item is the default.
+    private string _hosts = "";
+    private string _ports = "";
+    private string? _service;
+
     private LibpqUri()
     {
     }
 
-    /// <summary>Host name, address, or directory of a Unix socket.</summary>
-    public string Host { get; private set; } = "localhost";
+    /// <summary>Host name, address or directory of a Unix socket, and port, of each server. Of several the primary is meant.</summary>
+    public IReadOnlyList<(string Host, int Port)> Servers { get; private set; } = [];
 
-    /// <summary>TCP port.</summary>
-    public int Port { get; private set; } = 5432;
+    /// <summary>The first server's host.</summary>
+    public string Host => Servers[0].Host;
+
+    /// <summary>The first server's port.</summary>
+    public int Port => Servers[0].Port;
+
+    /// <summary>All servers as host:port,host:port.</summary>
+    internal string Addresses => Join(host => host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host);
+
+    /// <summary>The servers as libpq's host, port and target_session_attrs.</summary>
+    internal (string Hosts, string Ports, string? Wanted) Lists =>
+        (string.Join(',', Servers.Select(s => s.Host)), string.Join(',', Servers.Select(s => s.Port)), Servers.Count > 1 ? "read-write" : null);
 
     /// <summary>Role to log in as; null for PGUSER or the account's name.</summary>
     public string? User { get; private set; }
@@ -60,7 +75,7 @@ public sealed class LibpqUri
     private string? Address { get; set; }
 
     // What the password file knows it by, when hostaddr says where it is.
-    private string HostName { get; set; } = "";
+    private string[] HostNames { get; set; } = [];
 
     private string? PassFile { get; set; }
 
@@ -77,53 +92,21 @@ public sealed class LibpqUri
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>; says what is wrong without repeating values.</exception>
     public static LibpqUri Parse(string text)
     {
-        if (Schemes.FirstOrDefault(s => text.StartsWith(s, StringComparison.Ordinal)) is not { } scheme)
-        {
-            return ParseKeywords(text);
-        }
-
-        var rest = text.AsSpan(scheme.Length);
-        if (rest.Contains('#'))
-        {
-            throw Wrong("it holds a '#'; write %23");
-        }
-
         var uri = new LibpqUri();
-        var query = rest.IndexOf('?');
-        var parameters = query < 0 ? default : rest[(query + 1)..];
-        rest = query < 0 ? rest : rest[..query];
-        var slash = rest.IndexOf('/');
-        var database = slash < 0 ? default : rest[(slash + 1)..];
-        var authority = slash < 0 ? rest : rest[..slash];
-        if (database.Contains('/'))
+        var given = uri.Read(text);
+        if (uri._service is { } service)
         {
-            throw Wrong("its path has more than one part; expected the database's name, with a '/' in it written as %2F");
-        }
-
-        uri.Database = NullIfEmpty(Decode(database, "the database"));
-        var at = authority.IndexOf('@');
-        if (at >= 0)
-        {
-            var user = authority[..at];
-            authority = authority[(at + 1)..];
-            if (authority.Contains('@'))
+            foreach (var (name, value) in ServiceFile.Read(service))
             {
-                throw Wrong("it has more than one '@'; write the one in a name or password as %40");
+                uri.Set(name, value);
+                given.Add(name);
             }
 
-            var colon = user.IndexOf(':');
-            uri.User = NullIfEmpty(Decode(colon < 0 ? user : user[..colon], "the user"));
-            uri.Password = colon < 0 ? null : NullIfEmpty(Decode(user[(colon + 1)..], "the password"));
+            // What the text says goes before the service.
+            uri.Read(text);
         }
 
-        uri.ReadHostAndPort(authority);
-        var seen = new HashSet<string>(StringComparer.Ordinal);
-        foreach (var range in parameters.IsEmpty ? default : parameters.Split('&'))
-        {
-            uri.ReadParameter(parameters[range], seen);
-        }
-
-        return uri.Complete(seen);
+        return uri.Complete(given);
     }
 
     /// <summary>Settings of a connection to it.</summary>
@@ -142,6 +125,13 @@ public sealed class LibpqUri
             Options = Options,
             Passfile = PassFile,
         };
+        if (Servers.Count > 1)
+        {
+            builder.Host = Addresses;
+            builder.TargetSessionAttributes = "primary";
+            builder.HostRecheckSeconds = 1;
+        }
+
         if (Binding is not null)
         {
             builder.ChannelBinding = Enum.Parse<ChannelBinding>(Binding, ignoreCase: true);
@@ -171,7 +161,8 @@ public sealed class LibpqUri
     {
         var user = User ?? Environment.GetEnvironmentVariable("PGUSER") ?? Environment.UserName;
         return Password ?? NullIfEmpty(Environment.GetEnvironmentVariable("PGPASSWORD") ?? "")
-            ?? PasswordFile.Read(PassFile ?? PasswordFile.Default, HostName, Port, Database ?? user, user);
+            ?? HostNames.Select((host, i) => PasswordFile.Read(PassFile ?? PasswordFile.Default, host, Servers[i].Port, Database ?? user, user))
+                .FirstOrDefault(found => found is not null);
     }
 
     /// <summary>The same database by another URI, when there is one. That is kept without its password, so the same role has this one's.</summary>
@@ -188,7 +179,7 @@ public sealed class LibpqUri
     {
         (string Keyword, string? Value)[] settings =
         [
-            ("host", Host), ("port", Port.ToString(CultureInfo.InvariantCulture)), ("user", User), ("password", Password), ("dbname", Database),
+            ("host", Lists.Hosts), ("port", Lists.Ports), ("target_session_attrs", Lists.Wanted), ("user", User), ("password", Password), ("dbname", Database),
             ("application_name", applicationName), ("sslmode", SslMode == SslMode.Prefer ? null : SslModes.First(m => m.Mode == SslMode).Name),
             ("sslrootcert", RootCertificate), ("sslcert", Certificate), ("sslkey", Key), ("channel_binding", Binding),
         ];
@@ -199,9 +190,10 @@ public sealed class LibpqUri
     /// <summary>The URI again, without the password.</summary>
     public string ToUri()
     {
+        var socket = Servers.Count == 1 && Host.StartsWith('/');
         (string Name, string? Value)[] parameters =
         [
-            ("host", Host.StartsWith('/') ? Host : null), ("application_name", ApplicationName),
+            ("host", socket ? Host : null), ("application_name", ApplicationName),
             ("connect_timeout", ConnectTimeout?.TotalSeconds.ToString("0", CultureInfo.InvariantCulture)),
             ("sslmode", SslMode == SslMode.Prefer ? null : SslModes.First(m => m.Mode == SslMode).Name),
             ("sslrootcert", RootCertificate), ("sslcert", Certificate), ("sslkey", Key),
@@ -209,16 +201,72 @@ public sealed class LibpqUri
         ];
         var query = string.Join('&', parameters.Where(p => p.Value is not null).Select(p => $"{p.Name}={Uri.EscapeDataString(p.Value!)}"));
         var user = User is null ? "" : Uri.EscapeDataString(User) + "@";
-        var host = Host.StartsWith('/') ? "" : Host.Contains(':', StringComparison.Ordinal) ? $"[{Host.Replace("%", "%25", StringComparison.Ordinal)}]" : Uri.EscapeDataString(Host);
+        var servers = Join(host => socket ? ""
+            : host.Contains(':', StringComparison.Ordinal) ? $"[{host.Replace("%", "%25", StringComparison.Ordinal)}]" : Uri.EscapeDataString(host));
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"postgresql://{user}{host}:{Port}/{(Database is null ? "" : Uri.EscapeDataString(Database))}{(query.Length > 0 ? "?" + query : "")}");
+            $"postgresql://{user}{servers}/{(Database is null ? "" : Uri.EscapeDataString(Database))}{(query.Length > 0 ? "?" + query : "")}");
     }
 
     /// <summary>Where it leads, without user or password: host:port/database.</summary>
-    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Host}:{Port}/{Database ?? User}");
+    public override string ToString() => $"{Join(host => host)}/{Database ?? User}";
 
-    private static LibpqUri ParseKeywords(string text)
+    private string Join(Func<string, string> host) => string.Join(',', Servers.Select(s => string.Create(CultureInfo.InvariantCulture, $"{host(s.Host)}:{s.Port}")));
+
+    /// <summary>Returns the names of the parameters that it gives.</summary>
+    private HashSet<string> Read(string text)
+    {
+        if (Schemes.FirstOrDefault(s => text.StartsWith(s, StringComparison.Ordinal)) is not { } scheme)
+        {
+            return ReadKeywords(text);
+        }
+
+        var rest = text.AsSpan(scheme.Length);
+        if (rest.Contains('#'))
+        {
+            throw Wrong("it holds a '#'; write %23");
+        }
+
+        var query = rest.IndexOf('?');
+        var parameters = query < 0 ? default : rest[(query + 1)..];
+        rest = query < 0 ? rest : rest[..query];
+        var slash = rest.IndexOf('/');
+        var database = slash < 0 ? default : rest[(slash + 1)..];
+        var authority = slash < 0 ? rest : rest[..slash];
+        if (database.Contains('/'))
+        {
+            throw Wrong("its path has more than one part; expected the database's name, with a '/' in it written as %2F");
+        }
+
+        Database = NullIfEmpty(Decode(database, "the database")) ?? Database;
+        var at = authority.IndexOf('@');
+        if (at >= 0)
+        {
+            var user = authority[..at];
+            authority = authority[(at + 1)..];
+            if (authority.Contains('@'))
+            {
+                throw Wrong("it has more than one '@'; write the one in a name or password as %40");
+            }
+
+            var colon = user.IndexOf(':');
+            User = NullIfEmpty(Decode(colon < 0 ? user : user[..colon], "the user")) ?? User;
+            Password = colon < 0 ? Password : NullIfEmpty(Decode(user[(colon + 1)..], "the password"));
+        }
+
+        var servers = authority.ToString().Split(',').Select(ReadHostAndPort).ToList();
+        _hosts = NullIfEmpty(string.Join(',', servers.Select(s => s.Host))) ?? _hosts;
+        _ports = NullIfEmpty(string.Join(',', servers.Select(s => s.Port))) ?? _ports;
+        var seen = new HashSet<string>(StringComparer.Ordinal);
+        foreach (var range in parameters.IsEmpty ? default : parameters.Split('&'))
+        {
+            ReadParameter(parameters[range], seen);
+        }
+
+        return seen;
+    }
+
+    private HashSet<string> ReadKeywords(string text)
     {
         // What is no keyword may be a part of a password, and is not repeated.
         if (ConnectionInfo.TryParse(text) is not { } info || !info.Keywords.Any(k => k is "host" or "hostaddr" or "dbname" or "service")
@@ -227,63 +275,35 @@ public sealed class LibpqUri
             throw Wrong("it does not begin with postgresql://, and is no string of keywords like host=db dbname=shop");
         }
 
-        var uri = new LibpqUri();
         foreach (var keyword in info.Keywords)
         {
-            uri.Set(keyword, info[keyword]!);
+            Set(keyword, info[keyword]!);
         }
 
-        return uri.Complete([.. info.Keywords]);
+        return [.. info.Keywords];
     }
 
     /// <summary>What parameters mean together.</summary>
     private LibpqUri Complete(HashSet<string> given)
     {
         SslMode = RootCertificate == "system" && !given.Contains("sslmode") ? SslMode.VerifyFull : SslMode;
-        HostName = Host == "localhost" && !given.Contains("host") ? Address ?? Host : Host;
-        Host = Address ?? Host;
+        HostNames = [.. (NullIfEmpty(_hosts) ?? Address ?? "").Split(',').Select(host => NullIfEmpty(host) ?? "localhost")];
+        var (addresses, ports) = (Address?.Split(',') ?? HostNames, _ports.Split(','));
+        Servers = addresses.Length == HostNames.Length && (ports.Length == 1 || ports.Length == addresses.Length)
+            ? [.. addresses.Select((address, i) => (NullIfEmpty(address) ?? HostNames[i], ReadPort(NullIfEmpty(ports[i % ports.Length]) ?? "5432")))]
+            : throw Wrong("its lists of host, hostaddr and port differ in length");
         return (Certificate is null) != (Key is null) ? throw Wrong("sslcert and sslkey go together")
-            : Host.Contains(',', StringComparison.Ordinal) ? throw Wrong("it names several hosts; give the one that clients connect to")
             : RootCertificate == "system" && SslMode != SslMode.VerifyFull ? throw Wrong("sslrootcert=system needs sslmode=verify-full")
             : Address is not null && SslMode == SslMode.VerifyFull ? throw Wrong("hostaddr cannot be used with sslmode=verify-full; give host alone")
             : Negotiation == "direct" && SslMode < SslMode.Require ? throw Wrong("sslnegotiation=direct needs sslmode=require or more")
             : this;
     }
 
-    private void ReadHostAndPort(ReadOnlySpan<char> authority)
-    {
-        if (authority.Contains(','))
-        {
-            throw Wrong("it names several hosts; give the one that clients connect to");
-        }
-
-        ReadOnlySpan<char> port = default;
-        if (authority.StartsWith("[", StringComparison.Ordinal))
-        {
-            var close = authority.IndexOf(']');
-            if (close < 0 || (close + 1 < authority.Length && authority[close + 1] != ':'))
-            {
-                throw Wrong("the address that begins with '[' does not end with ']' or ']:port'");
-            }
-
-            Host = authority[1..close].ToString().Replace("%25", "%", StringComparison.Ordinal);
-            if (close + 1 < authority.Length)
-            {
-                port = authority[(close + 2)..];
-            }
-        }
-        else
-        {
-            var colon = authority.IndexOf(':');
-            Host = NullIfEmpty(Decode(colon < 0 ? authority : authority[..colon], "the host")) ?? Host;
-            port = colon < 0 ? default : authority[(colon + 1)..];
-        }
-
-        if (!port.IsEmpty)
-        {
-            Port = ReadPort(port);
-        }
-    }
+    private static (string Host, string Port) ReadHostAndPort(string server) => !server.StartsWith('[')
+        ? (Decode(server.Split(':')[0], "the host"), server.Split(':', 2).ElementAtOrDefault(1) ?? "")
+        : server[1..].Split(']', 2) is [var address, ("" or [':', ..]) and var port]
+            ? (address.Replace("%25", "%", StringComparison.Ordinal), port.Length == 0 ? "" : port[1..])
+            : throw Wrong("the address that begins with '[' does not end with ']' or ']:port'");
 
     private void ReadParameter(ReadOnlySpan<char> parameter, HashSet<string> seen)
     {
@@ -308,10 +328,13 @@ public sealed class LibpqUri
         switch (name)
         {
             case "host":
-                Host = value;
+                _hosts = value;
                 break;
             case "port":
-                Port = ReadPort(value);
+                _ports = value;
+                break;
+            case "service":
+                _service = NullIfEmpty(value);
                 break;
             case "user":
                 User = value;
@@ -370,7 +393,7 @@ public sealed class LibpqUri
             case var _ when WithoutBearing.Contains(name):
                 break;
             default:
-                throw Wrong($"it gives the parameter {name}, which is not supported; supported are host, hostaddr, port, user, password, passfile, dbname, options, "
+                throw Wrong($"it gives the parameter {name}, which is not supported; supported are service, host, hostaddr, port, user, password, passfile, dbname, options, "
                     + "application_name, connect_timeout, channel_binding, sslmode, sslnegotiation, sslrootcert, sslcert and sslkey");
         }
 

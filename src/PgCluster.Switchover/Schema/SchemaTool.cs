@@ -97,8 +97,8 @@ internal static class ClientEnvironment
         var settings = SwitchoverDatabases.SettingsOf(uri);
         var environment = new Dictionary<string, string?>
         {
-            ["PGHOST"] = settings.Host,
-            ["PGPORT"] = settings.Port.ToString(CultureInfo.InvariantCulture),
+            ["PGHOST"] = uri.Lists.Hosts,
+            ["PGPORT"] = uri.Lists.Ports,
             ["PGSSLMODE"] = settings.SslMode switch
             {
                 SslMode.VerifyCA => "verify-ca",
@@ -114,7 +114,7 @@ internal static class ClientEnvironment
             ["PGHOSTADDR"] = null,
             ["PGSERVICE"] = null,
             ["PGOPTIONS"] = options,
-            ["PGTARGETSESSIONATTRS"] = null,
+            ["PGTARGETSESSIONATTRS"] = uri.Lists.Wanted,
             ["PGDATABASE"] = settings.Database,
         };
         Add("PGUSER", settings.Username);

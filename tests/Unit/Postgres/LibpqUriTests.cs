@@ -44,7 +44,7 @@ public sealed class LibpqUriTests
     [InlineData("postgresql://app:hidden@db:port/shop", "port")]
     [InlineData("postgresql://app:hidden@db:0/shop", "port")]
     [InlineData("postgresql://app:hidden@db:65536/shop", "port")]
-    [InlineData("postgresql://app:hidden@a,b/shop", "several hosts")]
+    [InlineData("postgresql://app:hidden@a,b:x/shop", "port")]
     [InlineData("postgresql://app:hid@den@db/shop", "%40")]
     [InlineData("postgresql://app:hidden%@db/shop", "'%'")]
     [InlineData("postgresql://app:hidden%4@db/shop", "'%'")]
@@ -60,7 +60,7 @@ public sealed class LibpqUriTests
     [InlineData("postgresql://app:hidden@db/shop?sslcrl=revoked.pem", "sslcrl")]
     [InlineData("postgresql://app:hidden@db/shop?sslrootcert=system&sslmode=require", "verify-full")]
     [InlineData("postgresql://app:hidden@db/shop?sslnegotiation=direct", "sslmode=require")]
-    [InlineData("host=a,b password=hidden", "several hosts")]
+    [InlineData("host=a,b port=1,2,3 password=hidden", "differ in length")]
     [InlineData("host=db;password=hidden", "postgresql://")]
     [InlineData("postgresql://app:hidden@db/shop?connect_timeout=soon", "connect_timeout")]
     [InlineData("postgresql://app:hidden@db/shop?sslcert=c.pem", "sslkey")]
@@ -77,6 +77,13 @@ public sealed class LibpqUriTests
     [InlineData("postgresql://app:hidden@db:6432/shop", "db:6432/shop")]
     [InlineData("postgresql://app@db:6432?password=hidden", "db:6432/app")]
     public void Text_form_is_where_it_leads(string text, string expected) => Assert.Equal(expected, LibpqUri.Parse(text).ToString());
+
+    [Theory]
+    [InlineData("postgresql://a:1,[::1],%2Ftmp:3/shop", "host='a,::1,/tmp' port='1,5432,3'")]
+    [InlineData("host=a,b port=7", "host='a,b' port='7,7'")]
+    [InlineData("host=a,b hostaddr=,127.0.0.2", "host='a,127.0.0.2' port='5432,5432'")]
+    public void Several_hosts_are_written_down_and_mean_their_primary(string text, string expected) => Assert.StartsWith(
+        $"{expected} target_session_attrs='read-write'", LibpqUri.Parse(LibpqUri.Parse(text).ToUri()).ToConnectionInfo("x"), StringComparison.Ordinal);
 
     [Fact]
     public void What_protects_a_connection_reaches_the_driver_and_is_written_down()

@@ -1,0 +1,46 @@
+namespace PgCluster.Core.Postgres;
+
+/// <summary>libpq's connection service file: a line [name], and below it lines keyword=value.</summary>
+internal static class ServiceFile
+{
+    /// <summary>The settings of a service in the user's file, or else in the system's.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>; repeats no line, which may hold a password.</exception>
+    internal static Dictionary<string, string> Read(string service)
+    {
+        var own = Environment.GetEnvironmentVariable("PGSERVICEFILE") ?? (OperatingSystem.IsWindows()
+            ? Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.ApplicationData), "postgresql", ".pg_service.conf")
+            : Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".pg_service.conf"));
+
+        // The system's folder is compiled into libpq: these are Debian's and the RPMs'.
+        string[] folders = Environment.GetEnvironmentVariable("PGSYSCONFDIR") is { } named ? [named] : ["/etc/postgresql-common", "/etc/sysconfig/pgsql"];
+        string[] files = [own, .. folders.Select(folder => Path.Combine(folder, "pg_service.conf"))];
+        try
+        {
+            return files.Where(File.Exists).Select(file => Find(file, service)).FirstOrDefault(found => found is not null)
+                ?? throw Wrong($"the service '{service}' is in none of {string.Join(", ", files)}; PGSERVICEFILE can name another file");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw Wrong($"the service '{service}' cannot be read: {e.Message}");
+        }
+    }
+
+    private static Dictionary<string, string>? Find(string file, string service)
+    {
+        var lines = File.ReadLines(file).Select(line => line.Trim()).Index().SkipWhile(l => !l.Item.StartsWith($"[{service}]", StringComparison.Ordinal)).ToList();
+        var settings = new Dictionary<string, string>();
+        foreach (var (index, line) in lines.Skip(1).TakeWhile(l => !l.Item.StartsWith('[')).Where(l => l.Item is not ("" or ['#', ..])))
+        {
+            if (line.Split('=', 2) is not [not ("" or "service") and var name, var value] || !name.All(c => char.IsAsciiLetterLower(c) || c == '_'))
+            {
+                throw Wrong($"line {index + 1} of {file} is not keyword=value without blanks, or names another service");
+            }
+
+            settings.TryAdd(name, value);
+        }
+
+        return lines.Count == 0 ? null : settings;
+    }
+
+    private static PgClusterException Wrong(string what) => new(Reason.InvalidArgument, what);
+}
