@@ -138,21 +138,24 @@ public sealed class SwitchoverClient : IAsyncDisposable
         var view = await SwitchoverReplay.ReadAsync(log, cancellationToken).ConfigureAwait(false);
         var (words, progress) = SwitchoverStatusText.Parse(view.LastStatus);
         var wayBack = await way.ReadLagAsync(source.RunId, definition, cancellationToken).ConfigureAwait(false);
+        var flow = wayBack is not null && (source.WasLeft || target.WasLeft) && !view.IsRunning
+            ? await WayBack.CheckFlowAsync(way, source.RunId!.Value, cancellationToken).ConfigureAwait(false)
+            : null;
         return new SwitchoverStatus
         {
             SourceUri = ShownUris.Show(_away.From),
             TargetUri = ShownUris.Show(_away.To),
-            State = view.State,
+            State = view == SwitchoverView.Initial ? SwitchoverState.Idle : view.State,
             SourcePointer = source.Pointer,
             TargetPointer = target.Pointer,
             InCharge = way.Databases.SourceUri.ToString(),
             RunId = source.RunId,
             Engine = definition.Engine == SwitchoverEngine.Auto ? definition.Options.Engine : definition.Engine,
-            WayBack = wayBack is not null && source.WasLeft,
+            WayBack = wayBack is not null && source.WasLeft && flow?.Status != CheckStatus.Failed,
             Lag = wayBack,
             Leader = view.IsRunning ? view.Leader : null,
             LastStatus = words,
-            LastError = view.LastError,
+            LastError = flow is { Status: not CheckStatus.Passed } ? $"{flow.Evidence} -- {flow.Remedy}" : view.LastError,
             Progress = view.IsRunning ? progress : null,
             SourceVersion = sourceVersion,
             TargetVersion = targetVersion,
@@ -340,7 +343,7 @@ public sealed class SwitchoverClient : IAsyncDisposable
             lag is { } behind
                 ? new("WayBack", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{to} is {behind} behind {from} ({definition.Engine})"))
                 : new("WayBack", CheckStatus.Failed, $"nothing flows from {from} to {to}", "the way back ends with Complete-PgSwitchover; move the application by a switchover of its own", Reason.SwitchoverNotReady),
-            .. lag is null ? [] : await WayBack.CheckAsync(way.Databases, definition.Options, now.RunId!.Value, cancellationToken).ConfigureAwait(false),
+            .. lag is null ? [] : await WayBack.CheckAsync(way, definition.Options, now.RunId!.Value, cancellationToken).ConfigureAwait(false),
         ];
         var options = way.WithUris(definition.Options) with
         {

@@ -193,7 +193,7 @@ internal static class SwitchoverCommand
             ["Way back", status.WayBack ? "open" : "none"],
             ["Lag", status.Lag?.ToString(CultureInfo.InvariantCulture) ?? ""],
             ["Nodes", status.Nodes.Count.ToString(CultureInfo.InvariantCulture)],
-            ["Status", status.LastStatus],
+            ["Status", status.Progress?.ToString() ?? status.LastStatus],
             ["Error", status.LastError],
         ]);
     }

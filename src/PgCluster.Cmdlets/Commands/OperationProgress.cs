@@ -32,7 +32,7 @@ internal sealed class OperationProgress(CmdletPipeline pipeline, OperationPlan p
     public void Report(SwitchoverProgress value) => pipeline.Progress(new ProgressRecord(
         ActivityId,
         title,
-        string.Create(CultureInfo.InvariantCulture, $"{value.TablesDone} of {value.Tables} tables, {value.Rows} rows, {value.Bytes >> 20} of about {value.BytesExpected >> 20} MiB"))
+        value.ToString())
     {
         CurrentOperation = value.CurrentTable,
         PercentComplete = value.BytesExpected > 0 ? (int)Math.Min(100, value.Bytes * 100 / value.BytesExpected) : -1,

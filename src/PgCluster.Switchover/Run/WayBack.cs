@@ -23,21 +23,50 @@ internal static class WayBack
             cancellationToken).ConfigureAwait(false)).ToHashSet();
     }
 
+    /// <summary>Whether the subscription of the way back works. A worker that fails is only a warning: it may succeed at its next start.</summary>
+    internal static async Task<PreflightCheck> CheckFlowAsync(Direction way, Guid runId, CancellationToken cancellationToken)
+    {
+        const string Name = "WayBackFlow";
+        var link = RunLinks.Of(runId, way.IsHome).Forward;
+
+        // wal_status is there since 13, and failures are counted since 15.
+        var lost = $"SELECT 1 FROM pg_replication_slots s WHERE slot_name = '{link}' AND to_jsonb(s) ->> 'wal_status' = 'lost'";
+        var disabled = $"SELECT 'is disabled' FROM pg_subscription WHERE subname = '{link}' AND NOT subenabled";
+        var failing = $"""
+            SELECT 'has failed ' || apply_error_count || ' times and does not run' FROM pg_stat_subscription_stats s
+            WHERE subname = '{link}' AND apply_error_count > 0 AND NOT EXISTS (
+              SELECT FROM pg_stat_subscription w JOIN pg_stat_activity USING (pid) WHERE w.subid = s.subid AND (backend_start > now() - interval '2 s') IS NOT TRUE)
+            """;
+        if (await way.OnSourceAsync(c => Sql.ScalarAsync(c, lost, cancellationToken)).ConfigureAwait(false) is not null)
+        {
+            return new(
+                Name, CheckStatus.Failed, $"the way back is lost: {way.Databases.SourceUri} has given up slot {link}",
+                "Complete-PgSwitchover, and move the application by a switchover of its own", Reason.SwitchoverNotReady);
+        }
+
+        var problem = await way.OnTargetAsync(
+            c => Sql.ScalarAsync(c, c.PostgreSqlVersion.Major >= 15 ? $"{disabled} UNION ALL {failing}" : disabled, cancellationToken)).ConfigureAwait(false);
+        return problem is null
+            ? new(Name, CheckStatus.Passed, "nothing holds it up")
+            : new(Name, CheckStatus.Warning, $"the way back stands still: subscription {link} {problem}", $"the server's log of {way.Databases.TargetUri} says why");
+    }
+
     /// <summary>Whether the database that was left can still hold what the one in charge has.</summary>
-    /// <param name="databases">Its source is in charge.</param>
+    /// <param name="way">Its source is in charge.</param>
     /// <param name="options">What is moved.</param>
     /// <param name="runId">The run that led there.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     public static Task<IReadOnlyList<PreflightCheck>> CheckAsync(
-        SwitchoverDatabases databases, SwitchoverOptions options, Guid runId, CancellationToken cancellationToken) =>
-        SwitchoverSession.GuardAsync("Comparing the schemas", async () =>
+        Direction way, SwitchoverOptions options, Guid runId, CancellationToken cancellationToken) =>
+        SwitchoverSession.GuardAsync<IReadOnlyList<PreflightCheck>>("Comparing the schemas", async () =>
         {
-            var (now, old) = (databases.Source, databases.Target);
+            var (now, old) = (way.Databases.Source, way.Databases.Target);
             var connection = await now.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
             await using var guard = connection.ConfigureAwait(false);
-            return SwitchoverPreflight.OfWayBack(
+            var checks = SwitchoverPreflight.OfWayBack(
                 await CatalogReader.ReadAsync(now, options, cancellationToken).ConfigureAwait(false),
                 await CatalogReader.ReadAsync(old, options, cancellationToken).ConfigureAwait(false),
                 await ReadTablesAsync(connection, runId, cancellationToken).ConfigureAwait(false));
+            return [await CheckFlowAsync(way, runId, cancellationToken).ConfigureAwait(false), .. checks];
         });
 }
