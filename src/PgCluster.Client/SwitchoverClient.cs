@@ -61,7 +61,7 @@ public sealed class SwitchoverClient : IAsyncDisposable
         var definition = new SwitchoverDefinition(Redact(options), SwitchoverEngine.Auto);
 
         // Only whether they are one is asked here: no subscription is tried.
-        var facts = await _away.ReadFactsAsync(options with { Engine = SwitchoverEngine.Changelog, CopySchema = false }, cancellationToken).ConfigureAwait(false);
+        var facts = await _away.ReadFactsAsync(options with { Engine = SwitchoverEngine.Changelog, CopySchema = false, CopyRoles = false }, cancellationToken).ConfigureAwait(false);
         if (facts.SameDatabase)
         {
             throw new PgClusterException(Reason.PreflightFailed, $"source and target are the same database: {Source}");

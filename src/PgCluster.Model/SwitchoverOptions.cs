@@ -30,6 +30,9 @@ public sealed record SwitchoverOptions
     /// <summary>Bring the schema over with pg_dump; otherwise it must be there and equal.</summary>
     public bool CopySchema { get; init; }
 
+    /// <summary>Make the roles of the source's server that the target's lacks, with their passwords.</summary>
+    public bool CopyRoles { get; init; }
+
     /// <summary>Empty tables of the target that hold rows; otherwise rows there are a reason to refuse.</summary>
     public bool TruncateTarget { get; init; }
 

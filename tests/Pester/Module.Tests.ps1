@@ -30,7 +30,7 @@ BeforeDiscovery {
         'Measure-PgWriteGap'    = 'ConfigFile', 'Connection', 'PassThru', 'ScriptBlock', 'Uri', 'Writers'
         'New-PgClusterConfig'   = 'AgentPort', 'Confirm', 'EtcdEndpoint', 'Force', 'HttpPort', 'Name', 'Node', 'Option', 'Path', 'Pooler', 'WhatIf'
         'New-PgPlayground'      = 'Asynchronous', 'Confirm', 'EtcdMembers', 'Manager', 'Name', 'Nodes', 'Setting', 'TimeoutSec', 'Tls', 'WhatIf'
-        'New-PgSwitchover'      = 'Confirm', 'CopySchema', 'Engine', 'ExcludeTable', 'Jobs', 'Limit', 'MaxLag', 'NoWayBack', 'Schema', 'SourceUri',
+        'New-PgSwitchover'      = 'Confirm', 'CopyRoles', 'CopySchema', 'Engine', 'ExcludeTable', 'Jobs', 'Limit', 'MaxLag', 'NoWayBack', 'Schema', 'SourceUri',
             'SourceUriForTarget', 'Stop', 'TargetUri', 'TargetUriForSource', 'TruncateTarget', 'Verify', 'WhatIf'
         'Remove-PgClusterNode'  = 'ConfigFile', 'Confirm', 'Connection', 'Name', 'Reason', 'StopServer', 'WhatIf'
         'Remove-PgPlayground'   = 'Confirm', 'Name', 'WhatIf'
@@ -52,7 +52,7 @@ BeforeDiscovery {
         'Test-PgDaemonUpgrade'  = 'ConfigFile', 'Connection', 'Name'
         'Test-PgDurability'     = 'ConfigFile', 'Connection', 'Survive'
         'Test-PgFailover'       = 'AllowDataLoss', 'BlockerPolicy', 'ConfigFile', 'Connection', 'Detailed', 'Force', 'Target'
-        'Test-PgSwitchover'     = 'CopySchema', 'Detailed', 'Engine', 'ExcludeTable', 'Jobs', 'Limit', 'MaxLag', 'NoWayBack', 'Rollback', 'Schema',
+        'Test-PgSwitchover'     = 'CopyRoles', 'CopySchema', 'Detailed', 'Engine', 'ExcludeTable', 'Jobs', 'Limit', 'MaxLag', 'NoWayBack', 'Rollback', 'Schema',
             'SourceUri', 'SourceUriForTarget', 'Stop', 'TargetUri', 'TargetUriForSource', 'TruncateTarget', 'Verify'
         'Update-PgDaemon'       = 'ConfigFile', 'Confirm', 'Connection', 'DrainTimeoutSec', 'Name', 'Reason', 'WhatIf'
         'Wait-PgClusterNode'    = 'ConfigFile', 'Connection', 'For', 'Name', 'Timeout'

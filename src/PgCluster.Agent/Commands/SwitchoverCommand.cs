@@ -57,13 +57,14 @@ internal static class SwitchoverCommand
         var schemas = new Option<string[]>("--schema") { Description = "Only these schemas; else all.", DefaultValueFactory = _ => [] };
         var excluded = new Option<string[]>("--exclude-table") { Description = "Tables to leave out, as schema.table with * and ?.", DefaultValueFactory = _ => [] };
         var copySchema = new Option<bool>("--copy-schema") { Description = "Bring the schema over with pg_dump." };
+        var copyRoles = new Option<bool>("--copy-roles") { Description = "Make the roles that the target's server lacks, with their passwords." };
         var truncate = new Option<bool>("--truncate-target") { Description = "Empty tables of the target that hold rows." };
         var verify = new Option<SwitchoverVerify>("--verify") { Description = "What is compared before the flip.", DefaultValueFactory = _ => SwitchoverVerify.Sample };
         var jobs = new Option<int>("--jobs") { Description = "Tables copied at the same time.", DefaultValueFactory = _ => 2 };
         var noWayBack = new Option<bool>("--no-way-back") { Description = "Let the old database not follow the new one." };
         var command = new Command("define", "Prepares both databases and remembers what is to be moved.")
         {
-            engine, stop, schemas, excluded, copySchema, truncate, verify, jobs, noWayBack,
+            engine, stop, schemas, excluded, copySchema, copyRoles, truncate, verify, jobs, noWayBack,
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -79,6 +80,7 @@ internal static class SwitchoverCommand
                         Schemas = parsed.GetValue(schemas)!,
                         ExcludedTables = parsed.GetValue(excluded)!,
                         CopySchema = parsed.GetValue(copySchema),
+                        CopyRoles = parsed.GetValue(copyRoles),
                         TruncateTarget = parsed.GetValue(truncate),
                         Verify = parsed.GetValue(verify),
                         Jobs = parsed.GetValue(jobs),

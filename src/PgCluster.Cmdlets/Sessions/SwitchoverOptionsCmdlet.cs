@@ -8,7 +8,7 @@ public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
     private static readonly string[] OptionNames =
     [
         nameof(Engine), nameof(Stop), nameof(Schema), nameof(ExcludeTable), nameof(CopySchema), nameof(TruncateTarget), nameof(Verify), nameof(Jobs), nameof(MaxLag),
-        nameof(NoWayBack), nameof(SourceUriForTarget), nameof(TargetUriForSource),
+        nameof(NoWayBack), nameof(CopyRoles), nameof(SourceUriForTarget), nameof(TargetUriForSource),
     ];
 
     /// <summary>How the data is carried; the preflight chooses when not given.</summary>
@@ -32,6 +32,10 @@ public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
     /// <summary>Bring the schema over with pg_dump.</summary>
     [Parameter]
     public SwitchParameter CopySchema { get; set; }
+
+    /// <summary>Make the roles that the target's server lacks.</summary>
+    [Parameter]
+    public SwitchParameter CopyRoles { get; set; }
 
     /// <summary>Empty tables of the target that hold rows.</summary>
     [Parameter]
@@ -80,6 +84,7 @@ public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
         Schemas = Schema,
         ExcludedTables = ExcludeTable,
         CopySchema = CopySchema,
+        CopyRoles = CopyRoles,
         TruncateTarget = TruncateTarget,
         Verify = Verify,
         Jobs = Jobs,

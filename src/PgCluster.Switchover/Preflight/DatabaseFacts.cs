@@ -215,6 +215,9 @@ internal sealed record SwitchoverFacts(DatabaseFacts Source, DatabaseFacts Targe
     /// <summary>Major version of the pg_dump of this machine that fits best; null when there is none, or it was not looked for.</summary>
     public int? DumpMajor { get; init; }
 
+    /// <summary>Why the target would refuse the roles that are to be made; null when it would not.</summary>
+    public string? RoleProblem { get; init; }
+
     /// <summary>Of the source; looked for when its foreign keys are to be made on the target.</summary>
     public Orphans Orphans { get; init; } = new([], []);
 }

@@ -364,6 +364,7 @@ internal static class FactsReader
             return facts with
             {
                 SameDatabase = same,
+                RoleProblem = options.CopyRoles ? await Trials.OfRolesAsync(source, target, cancellationToken).ConfigureAwait(false) : null,
                 Source = from,
                 Target = to with { NotEmpty = await NotEmptyAsync(connection, facts, cancellationToken).ConfigureAwait(false) },
             };

@@ -17,6 +17,15 @@ internal static partial class SwitchoverPreflight
             "the database that was left, which is the target now, has no place for these", "make the same change there, or take it back"),
     ];
 
+    private static PreflightCheck Roles(SwitchoverFacts facts, SwitchoverOptions options) => !options.CopyRoles
+        ? Some("Roles", options.CopySchema ? CheckStatus.Failed : CheckStatus.Warning, [.. facts.Source.UsedRoles.Except(facts.Target.Roles)],
+            "roles that own or use what is moved and do not exist on the target", "use CopyRoles, or CREATE ROLE on the target")
+        : facts.RoleProblem is { } problem
+            ? Fail("Roles", problem, "connect as a superuser, or make that role on the target yourself")
+            : Some("Roles", CheckStatus.Warning, RoleTransfer.Missing(facts.Source.Roles, facts.Target.Roles),
+                $"roles that will be made on the target's server{(facts.Source.Superuser ? "" : ", without their passwords, which only a superuser can read")}",
+                facts.Source.Superuser ? "see that they are wanted there" : "make those that log in yourself before the run");
+
     private static IEnumerable<PreflightCheck> DatabaseChecks(SwitchoverFacts facts, SwitchoverOptions options)
     {
         var (source, target) = (facts.Source, facts.Target);
@@ -25,9 +34,10 @@ internal static partial class SwitchoverPreflight
                 "changes of the source's schema since the interrupted run began", changes.Remedy) with { Reason = Reason.SchemaChanged }
             : Pass("SchemaChanges", "none");
 
+        var made = options.CopyRoles ? RoleTransfer.Missing(source.Roles, target.Roles) : [];
         var brings = DatabaseMove.BringsSettings(options);
         yield return Some("DatabaseSettings", CheckStatus.Warning,
-            [.. source.Settings.Except(target.Settings).Where(s => !(brings && target.Superuser && s.IsBroughtTo(target.Settings))).Select(s => s.Name)],
+            [.. source.Settings.Except(target.Settings).Where(s => !made.Any(s.HoldsEverywhereFor) && !(brings && target.Superuser && s.IsBroughtTo(target.Settings))).Select(s => s.Name)],
             "settings and rights of the source's database that the target lacks or has otherwise"
                 + (brings && !target.Superuser ? $"; the run sets only those that {target.User} may" : ""),
             @"set them on the target where the application needs them: \drds and \l+ in psql show them");

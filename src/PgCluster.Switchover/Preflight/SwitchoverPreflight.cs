@@ -179,8 +179,7 @@ internal static partial class SwitchoverPreflight
                 $"create the target's database with ENCODING '{source.Encoding}'");
         yield return Collations(source, target);
         yield return Extensions(source, target, options);
-        yield return Some("Roles", options.CopySchema ? CheckStatus.Failed : CheckStatus.Warning, [.. source.UsedRoles.Except(target.Roles)],
-            "roles that own or use what is moved and do not exist on the target", "CREATE ROLE on the target (pg_dumpall --roles-only shows how)");
+        yield return Roles(facts, options);
 
         if (options.CopySchema)
         {

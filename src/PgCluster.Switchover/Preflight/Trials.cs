@@ -68,6 +68,20 @@ internal static class Trials
         };
     }
 
+    /// <summary>Why the target would refuse the missing roles; null when it takes them.</summary>
+    internal static async Task<string?> OfRolesAsync(NpgsqlDataSource source, NpgsqlDataSource target, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await RoleTransfer.BringAsync(source, target, trial: true, cancellationToken).ConfigureAwait(false);
+            return null;
+        }
+        catch (PgClusterException e)
+        {
+            return e.Message;
+        }
+    }
+
     private static async Task<PostgresException?> TryAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken)
     {
         try

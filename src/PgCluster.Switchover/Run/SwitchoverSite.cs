@@ -98,6 +98,9 @@ internal sealed class SwitchoverSite(
         _watch.DuringAsync(token => SwitchoverSession.GuardAsync("A statement", () => run(token)), cancellationToken);
 
     /// <inheritdoc/>
+    public Task<string> BringRolesAsync(CancellationToken cancellationToken) => RoleTransfer.BringAsync(databases.Source, databases.Target, trial: false, cancellationToken);
+
+    /// <inheritdoc/>
     public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => DatabaseSettings.BringAsync(databases, cancellationToken);
 
     /// <inheritdoc/>
@@ -315,6 +318,9 @@ internal interface ISwitchoverSite : IAsyncDisposable
 
     /// <summary>Runs a long step, and fails with <see cref="Reason.SchemaChanged"/> when the source's schema is no longer the one the run began with.</summary>
     Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken);
+
+    /// <summary>Makes the roles that the target's server lacks.</summary>
+    Task<string> BringRolesAsync(CancellationToken cancellationToken);
 
     /// <summary>Brings over what has to be there before the rows.</summary>
     Task<string> BringSchemaAsync(CancellationToken cancellationToken);

@@ -46,6 +46,9 @@ internal static class DatabaseSettings
             connection, All, row => new DatabaseSetting(row.GetString(1), row.GetString(2), row.GetString(3)), cancellationToken).ConfigureAwait(false);
     }
 
+    /// <summary>The server repeats a value that it finds wrong, which may be a secret.</summary>
+    internal static string WithoutValue(PostgresException e) => e.SqlState == PostgresErrorCodes.InvalidParameterValue ? "a value is not valid there" : e.MessageText;
+
     /// <summary>Sets on the target what it lacks. What it refuses is reported, and ends nothing.</summary>
     internal static async Task<string> BringAsync(SwitchoverDatabases databases, CancellationToken cancellationToken)
     {
@@ -61,8 +64,7 @@ internal static class DatabaseSettings
             }
             catch (PostgresException e)
             {
-                // The server repeats a value that it finds wrong.
-                refused[setting.Name] = $" ({(e.SqlState == PostgresErrorCodes.InvalidParameterValue ? "its value is not valid there" : e.MessageText)})";
+                refused[setting.Name] = $" ({WithoutValue(e)})";
             }
         }
 
@@ -81,6 +83,9 @@ internal sealed record DatabaseSetting(string Name, string Command, string Value
 {
     /// <summary>Whether a run sets it: what the target has a value of its own for stays.</summary>
     public bool IsBroughtTo(IEnumerable<DatabaseSetting> target) => Command.Length > 0 && target.All(s => s.Name != Name);
+
+    /// <summary>Whether it is that role's, in every database.</summary>
+    public bool HoldsEverywhereFor(string role) => Command.Length == 0 && Name.Split(' ', 2)[1] == $"of role {role} on the whole server";
 
     /// <inheritdoc/>
     public override string ToString() => Name;

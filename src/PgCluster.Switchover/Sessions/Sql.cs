@@ -79,6 +79,11 @@ internal static class Sql
 
     internal static bool IsSuperuser(NpgsqlConnection connection) => connection.PostgresParameters.GetValueOrDefault("is_superuser") == "on";
 
+    /// <summary>A statement that keeps those after it in its transaction, and their passwords, out of the server's log. Only a superuser can.</summary>
+    internal static string Unlogged(NpgsqlConnection connection) => !IsSuperuser(connection) ? "" : """
+        SELECT set_config(name, value, true) FROM (VALUES ('log_min_error_statement', 'panic'), ('log_statement', 'none'), ('log_min_duration_statement', '-1')) AS quiet (name, value);
+        """;
+
     private static string Text(NpgsqlDataReader row) => Convert.ToString(row.GetValue(0), CultureInfo.InvariantCulture)!;
 
     /// <summary>Parameters without a name are $1, $2, …: an application may have turned the driver's rewriting of names off.</summary>

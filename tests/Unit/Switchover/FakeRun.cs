@@ -35,6 +35,8 @@ internal sealed class FakeRun : ISwitchoverSite, IDataEngine, ISwitchoverPartici
 
     public Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken) => run(cancellationToken);
 
+    public Task<string> BringRolesAsync(CancellationToken cancellationToken) => NoteAsync("roles");
+
     public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => NoteAsync("settings");
 
     public Task<string> AnalyzeAsync(CancellationToken cancellationToken) => NoteAsync("analyze");

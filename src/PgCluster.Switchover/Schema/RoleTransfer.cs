@@ -1,0 +1,82 @@
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>
+/// Makes the roles of the source's server that the target's lacks. All of them: one that only logs in and uses what PUBLIC may leaves no trace in a database.
+/// </summary>
+internal static class RoleTransfer
+{
+    // Only the attributes that are set: others than a superuser may not even name some of them.
+    private const string Statements = """
+        SELECT 1, concat_ws(' ', 'CREATE ROLE', quote_ident(rolname), CASE WHEN rolsuper THEN 'SUPERUSER' END, CASE WHEN NOT rolinherit THEN 'NOINHERIT' END,
+          CASE WHEN rolcreaterole THEN 'CREATEROLE' END, CASE WHEN rolcreatedb THEN 'CREATEDB' END, CASE WHEN rolcanlogin THEN 'LOGIN' END,
+          CASE WHEN rolreplication THEN 'REPLICATION' END, CASE WHEN rolbypassrls THEN 'BYPASSRLS' END, 'CONNECTION LIMIT', rolconnlimit,
+          'VALID UNTIL ' || quote_literal(rolvaliduntil)), rolname::text
+        FROM pg_roles WHERE rolname = ANY (@roles)
+        UNION ALL
+        SELECT 2, format('COMMENT ON ROLE %I IS %L', rolname, words), rolname FROM pg_roles, shobj_description(oid, 'pg_authid') AS words
+        WHERE rolname = ANY (@roles) AND words IS NOT NULL
+        UNION ALL
+        SELECT 3, format('GRANT %I TO %I', r.rolname, u.rolname) || CASE
+            WHEN @options AND bool_or(j ->> 'set_option' IS NOT NULL) THEN format(' WITH ADMIN %s, INHERIT %s, SET %s',
+              bool_or(admin_option)::text, bool_or((j ->> 'inherit_option')::bool)::text, bool_or((j ->> 'set_option')::bool)::text)
+            WHEN bool_or(admin_option) THEN ' WITH ADMIN OPTION' ELSE '' END, u.rolname
+        FROM pg_auth_members m JOIN pg_roles r ON r.oid = roleid JOIN pg_roles u ON u.oid = member, to_jsonb(m) AS j
+        WHERE (r.rolname = ANY (@roles) OR u.rolname = ANY (@roles))
+          -- Before PostgreSQL 16 a member can always become the role; from 16 on whoever makes a role administers it already.
+          AND (j ->> 'set_option' IS DISTINCT FROM 'false' OR (@options AND (u.rolname <> @maker OR (j ->> 'inherit_option')::bool)))
+        GROUP BY r.rolname, u.rolname
+        ORDER BY 1, 2
+        """;
+
+    private const string Verifiers = """
+        SELECT 4, format('ALTER ROLE %I PASSWORD %L', rolname, rolpassword), rolname::text FROM pg_authid WHERE rolname = ANY (@roles) AND rolpassword IS NOT NULL
+        """;
+
+    /// <summary>The roles to make; predefined ones come with the server.</summary>
+    internal static string[] Missing(IEnumerable<string> source, IEnumerable<string> target) =>
+        [.. source.Except(target).Where(role => !role.StartsWith("pg_", StringComparison.Ordinal))];
+
+    /// <summary>Makes all of them or none, with attributes, verifiers, memberships, comments and settings.</summary>
+    /// <param name="source">Where they are.</param>
+    /// <param name="target">Where they are made.</param>
+    /// <param name="trial">True to see only whether it would work: sends no verifier, and is rolled back.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: the target refuses one, and why.</exception>
+    internal static async Task<string> BringAsync(NpgsqlDataSource source, NpgsqlDataSource target, bool trial, CancellationToken cancellationToken)
+    {
+        const string Names = "SELECT rolname::text FROM pg_roles ORDER BY 1";
+        var roles = Missing(
+            await Sql.ListAsync(source, Names, cancellationToken).ConfigureAwait(false), await Sql.ListAsync(target, Names, cancellationToken).ConfigureAwait(false));
+        var connection = await target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        await using var guard = connection.ConfigureAwait(false);
+        var withVerifiers = !trial && await Sql.ScalarAsync(source, "SHOW is_superuser", cancellationToken).ConfigureAwait(false) == "on";
+        var settings = await DatabaseSettings.ReadAsync(source, cancellationToken).ConfigureAwait(false);
+        (string Role, string Text)[] statements =
+        [
+            .. await ReadAsync(Statements).ConfigureAwait(false),
+            .. withVerifiers ? await ReadAsync(Verifiers).ConfigureAwait(false) : [],
+            .. roles.SelectMany(role => settings.Where(s => s.HoldsEverywhereFor(role)).Select(s => (role, $"ALTER ROLE {TableName.Quote(role)} {s.Value}"))),
+        ];
+        await Sql.ExecuteAsync(connection, $"BEGIN; SET LOCAL statement_timeout = '15s'; {Sql.Unlogged(connection)}", cancellationToken).ConfigureAwait(false);
+        foreach (var (role, text) in statements)
+        {
+            try
+            {
+                await Sql.ExecuteAsync(connection, text, cancellationToken).ConfigureAwait(false);
+            }
+            catch (PostgresException e)
+            {
+                throw new PgClusterException(Reason.PreflightFailed, $"role {role} cannot be made on the target: {DatabaseSettings.WithoutValue(e)}");
+            }
+        }
+
+        await Sql.ExecuteAsync(connection, trial ? "ROLLBACK" : "COMMIT", cancellationToken).ConfigureAwait(false);
+        return roles.Length == 0 ? "no role was missing" : $"made {string.Join(", ", roles)}{(withVerifiers ? "" : "; without passwords")}";
+
+        Task<List<(string, string)>> ReadAsync(string sql) => Sql.QueryAsync(
+            source, sql, row => (row.GetString(2), row.GetString(1)), cancellationToken,
+            ("roles", roles), ("options", connection.PostgreSqlVersion.Major >= 16), ("maker", connection.UserName ?? ""));
+    }
+}
