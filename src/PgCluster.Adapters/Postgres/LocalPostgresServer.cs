@@ -161,6 +161,21 @@ public sealed partial class LocalPostgresServer : IPostgresServer
     public Task CheckpointAsync(CancellationToken cancellationToken) => RunSqlAsync("CHECKPOINT", Timeout.InfiniteTimeSpan, cancellationToken);
 
     /// <inheritdoc/>
+    public async Task<bool> IsPrimaryAsync(string host, int port, CancellationToken cancellationToken)
+    {
+        var sql = new PostgresConnection(_options with { Host = host, Port = port, Password = null }, _time, _logger, isElsewhere: true);
+        await using var guard = sql.ConfigureAwait(false);
+        try
+        {
+            return await sql.ScalarAsync("SELECT pg_is_in_recovery()::text", _options.ConnectTimeout, cancellationToken).ConfigureAwait(false) == "false";
+        }
+        catch (Exception e) when (e is NpgsqlException or TimeoutException or IOException or System.Net.Sockets.SocketException)
+        {
+            throw new PgClusterException(Reason.PostgresUnavailable, e.Message, e);
+        }
+    }
+
+    /// <inheritdoc/>
     public async Task<SourcePointer?> ReadPointerAsync(string database, CancellationToken cancellationToken)
     {
         const string Sql = "SELECT current_state::text || ' ' || coalesce(run_id::text, '') FROM pgcluster_switchover.state";

@@ -24,9 +24,16 @@ internal static class PoolerCheckup
 
         if (facts.View.Redirect?.InForce is { InCluster: false } away)
         {
-            yield return new(FailoverChecks.ClientsElsewhere, CheckStatus.Warning,
-                $"switchover {away.RunId} has led the poolers to {away}, which is not of this cluster: they stay with that address when its server fails over",
-                "see that the address moves with its primary, or give the clients the poolers of that server");
+            const string Name = FailoverChecks.ClientsElsewhere;
+            var led = $"switchover {away.RunId} has led the poolers to {away}";
+            yield return away switch
+            {
+                { Servers: null } => new(Name, CheckStatus.Warning, $"{led}, which is not of this cluster: they stay with that address when its server fails over",
+                    "see that the address moves with its primary, or give the clients the poolers of that server"),
+                { NoPrimary: true } => new(Name, CheckStatus.Failed, $"{led}, and no single primary is found among {away.Servers}",
+                    "see that one of them is the primary, and that postgres.user gets into each from every node; the log of this primary's agent has their answers"),
+                _ => new(Name, CheckStatus.Passed, $"{led}, the primary among {away.Servers}"),
+            };
         }
 
         PreflightCheck[] late = [.. FailoverChecks.Proxies(facts.View, false, new FailoverRequest())];

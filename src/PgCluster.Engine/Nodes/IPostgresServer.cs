@@ -60,6 +60,10 @@ public interface IPostgresServer : IAsyncDisposable
     /// </summary>
     Task<SourcePointer?> ReadPointerAsync(string database, CancellationToken cancellationToken);
 
+    /// <summary>Whether a server of another cluster is a primary, asked with this node's role and password file.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.PostgresUnavailable"/>: it does not say.</exception>
+    Task<bool> IsPrimaryAsync(string host, int port, CancellationToken cancellationToken);
+
     /// <summary>Client sessions with an open transaction older than <paramref name="olderThan"/>, oldest first.</summary>
     Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken);
 

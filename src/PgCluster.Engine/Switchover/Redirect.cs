@@ -22,6 +22,13 @@ public sealed record Redirect(Guid RunId, RedirectState State, string Host, int 
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool InCluster { get; init; }
 
+    /// <summary>The servers of another cluster as host:port,host:port: host and port are kept at its primary. Null for one address.</summary>
+    public string? Servers { get; init; }
+
+    /// <summary>True while the primary's agent finds no primary among <see cref="Servers"/>.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool NoPrimary { get; init; }
+
     /// <summary>Where an earlier switchover had led the clients: in force while this one is pending, and again after its way back.</summary>
     public Redirect? Before { get; init; }
 
@@ -38,6 +45,12 @@ public sealed record Redirect(Guid RunId, RedirectState State, string Host, int 
     internal bool IsUsable =>
         PrimaryAddress.TryParse(Host is null ? null : new PrimaryAddress(Host, Port).ToHostAndPort(), out _)
         && !string.IsNullOrEmpty(Database) && !string.IsNullOrEmpty(SourceDatabase) && Before is not { IsUsable: false };
+
+    /// <summary>Where it leads when these of its servers take writes: it leaves one that does not, for the only one that does.</summary>
+    internal Redirect AtPrimary(IReadOnlyList<PrimaryAddress> writable) =>
+        writable.Contains(Target.Address) ? this with { NoPrimary = false }
+        : writable is [var only] ? this with { Host = only.Host, Port = only.Port, NoPrimary = false }
+        : this with { NoPrimary = true };
 
     /// <summary>Whether its address is that of one of the nodes.</summary>
     internal bool IsAmong(IEnumerable<NodeConfig> nodes) => nodes.Any(n => n.Port == Port && string.Equals(n.Host, Host, StringComparison.OrdinalIgnoreCase));

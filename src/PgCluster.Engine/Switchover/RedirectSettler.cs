@@ -16,6 +16,9 @@ internal sealed partial class RedirectSettler(
     // Since when nobody has held the lock, as far as this process has seen, and for which run: an earlier one's time does not count.
     private (Guid Run, long Since)? _unattended;
 
+    // Goes on between turns: a host that is silent must not hold up this cluster's own leader.
+    private (Redirect Of, Task<(PrimaryAddress Server, string? WhyNot)[]> Answers)? _search;
+
     /// <summary>One look at the redirect and what follows from it.</summary>
     /// <param name="locked">True while somebody holds the cluster's lock.</param>
     /// <param name="cancellationToken">Ends it.</param>
@@ -43,6 +46,15 @@ internal sealed partial class RedirectSettler(
                 [RedirectRecord.Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, (standing with { InCluster = true }).ToJson())], cancellationToken).ConfigureAwait(false);
         }
 
+        if (!locked && standing is { State: RedirectState.Active, InCluster: false, Servers: not null })
+        {
+            await KeepAtPrimaryAsync(entry, standing, cancellationToken).ConfigureAwait(false);
+        }
+        else
+        {
+            _search = null;
+        }
+
         if (standing is not { State: RedirectState.Pending } redirect)
         {
             _unattended = null;
@@ -65,6 +77,41 @@ internal sealed partial class RedirectSettler(
                 break;
         }
     }
+
+    private async Task KeepAtPrimaryAsync(StoreEntry? entry, Redirect standing, CancellationToken cancellationToken)
+    {
+        if (_search is not { } search || search.Of != standing)
+        {
+            _search = (standing, Task.WhenAll(standing.Servers!.Split(',')
+                .SelectMany(text => PrimaryAddress.TryParse(text, out var address) ? new[] { address } : []).Distinct().Select(AskAsync)));
+        }
+        else if (search.Answers.IsCompleted)
+        {
+            _search = null;
+            var answers = await search.Answers.ConfigureAwait(false);
+            var next = standing.AtPrimary([.. answers.Where(a => a.WhyNot is null).Select(a => a.Server)]);
+            if (next != standing && (await store.CommitAsync(
+                [RedirectRecord.Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, next.ToJson())], cancellationToken).ConfigureAwait(false)).Succeeded)
+            {
+                LogOtherCluster(next.ToString(), string.Join("; ", answers.Select(a => $"{a.Server.ToHostAndPort()}: {a.WhyNot ?? "primary"}")));
+            }
+        }
+    }
+
+    private async Task<(PrimaryAddress Server, string? WhyNot)> AskAsync(PrimaryAddress other)
+    {
+        try
+        {
+            return (other, await server.IsPrimaryAsync(other.Host, other.Port, CancellationToken.None).ConfigureAwait(false) ? null : "standby");
+        }
+        catch (PgClusterException e)
+        {
+            return (other, e.Message);
+        }
+    }
+
+    [LoggerMessage(2203, LogLevel.Warning, "Clients are led to {Target} in the cluster they were moved to, whose servers say: {Answers}")]
+    private partial void LogOtherCluster(string target, string answers);
 
     [LoggerMessage(2200, LogLevel.Warning, "Clients led to {Target} at revision {Revision}: {Run} has moved them and nobody had said so")]
     private partial void LogActivated(Guid run, string target, long revision);

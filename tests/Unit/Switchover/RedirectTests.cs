@@ -1,9 +1,25 @@
 using PgCluster.Engine.Switchover;
+using PgCluster.Engine.Topology;
 
 namespace PgCluster.Tests.Unit.Switchover;
 
 public sealed class RedirectTests
 {
+    [Theory]
+    [InlineData("a", "a", false)]
+    [InlineData("ba", "a", false)]
+    [InlineData("b", "b", false)]
+    [InlineData("bc", "a", true)]
+    [InlineData("", "a", true)]
+    public void It_leaves_a_server_that_takes_no_writes_for_the_only_one_that_does(string writable, string host, bool noPrimary)
+    {
+        var standing = new Redirect(Guid.Empty, RedirectState.Active, "a", 1, "new", "old") { NoPrimary = !noPrimary };
+
+        var next = standing.AtPrimary([.. writable.Select(h => new PrimaryAddress($"{h}", 1))]);
+
+        Assert.Equal((host, noPrimary), (next.Host, next.NoPrimary));
+    }
+
     [Fact]
     public void Json_is_read_back_as_it_was_written()
     {
