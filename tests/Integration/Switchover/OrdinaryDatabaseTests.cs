@@ -121,7 +121,14 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
         await using var move = await Move.CreateAsync(
             servers, engine, "CREATE TABLE customers (id int PRIMARY KEY); CREATE TABLE orders (name text PRIMARY KEY, customer int REFERENCES customers)",
             @"SET session_replication_role = replica; INSERT INTO orders VALUES (E'caf\351', 99)", "ENCODING 'SQL_ASCII' LOCALE 'C' TEMPLATE template0");
-        Assert.Contains("orders_customer_fkey", (await move.RunAsync()).Error, StringComparison.Ordinal);
+        Assert.Contains("orders_customer_fkey of public.orders, key (99)", (await move.CheckAsync())["Orphans"].Evidence, StringComparison.Ordinal);
+        await move.OnSourceAsync("UPDATE orders SET customer = NULL");
+        var report = await move.RunAsync(before: "track", meanwhile: () => move.OnSourceAsync("SET session_replication_role = replica; UPDATE orders SET customer = 99"));
+        Assert.Equal(Reason.DataRejected, report.ErrorReason);
+        await using (var switchover = move.Open())
+        {
+            Assert.Contains("orders_customer_fkey", (await switchover.GetStatusAsync(TestContext.Current.CancellationToken)).LastError, StringComparison.Ordinal);
+        }
 
         await move.OnSourceAsync(@"INSERT INTO customers VALUES (99); UPDATE orders SET name = E'th\351'");
         await move.SucceedAsync();
@@ -144,6 +151,107 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
         Assert.Matches("public.things.*things_kind_check", report.Error);
         await move.OnSourceAsync("DELETE FROM things");
         await move.SucceedAsync();
+    }
+
+    [Theory]
+    [InlineData(SwitchoverEngine.Logical)]
+    [InlineData(SwitchoverEngine.Changelog)]
+    public async Task Triggers_that_fire_for_replicas_fire_once_and_arrive_as_they_were(SwitchoverEngine engine)
+    {
+        const string Write = "INSERT INTO t DEFAULT VALUES";
+        const string States = "SELECT string_agg(tgenabled::text, '' ORDER BY tgname) FROM pg_trigger WHERE tgfoid = 'bump'::regproc";
+        await using var move = await Move.CreateAsync(servers, engine, """
+            CREATE TABLE t (id serial PRIMARY KEY, n int DEFAULT 0) PARTITION BY RANGE (id); CREATE TABLE rest PARTITION OF t DEFAULT;
+            CREATE FUNCTION bump() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.n = NEW.n + 1; RETURN NEW; END';
+            CREATE TRIGGER a BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION bump(); ALTER TABLE t ENABLE ALWAYS TRIGGER a;
+            CREATE TRIGGER r BEFORE INSERT ON rest FOR EACH ROW EXECUTE FUNCTION bump(); ALTER TABLE rest ENABLE REPLICA TRIGGER r;
+            """);
+
+        // The first run is undone when the target has its triggers back already.
+        Assert.Equal(Reason.SchemaChanged, (await move.RunAsync(before: "flip", meanwhile: () => move.OnSourceAsync("CREATE VIEW v AS SELECT"))).ErrorReason);
+        await move.OnSourceAsync($"DROP VIEW v; {Write}");
+        await move.SucceedAsync(before: "fence", meanwhile: () => move.OnSourceAsync(Write));
+        Assert.Equal("AAR", await move.OfTargetAsync(States));
+        await move.OnTargetAsync(Write);
+        await move.SucceedAsync(rollback: true);
+        await using var switchover = move.Open();
+        await switchover.CompleteAsync(TestContext.Current.CancellationToken);
+
+        await move.AssertEqualAsync();
+        Assert.Equal("{1,1,1}", await move.OfTargetAsync("ARRAY (SELECT n FROM t)"));
+        Assert.Equal(("AAR", "AAR"), (await TwoDatabases.ScalarAsync<string>(move.Source, States), await move.OfTargetAsync(States)));
+    }
+
+    [Theory]
+    [InlineData(SwitchoverEngine.Logical)]
+    [InlineData(SwitchoverEngine.Changelog)]
+    public async Task A_table_that_an_extension_has_filled_gets_the_rows_of_the_source(SwitchoverEngine engine)
+    {
+        // What PostGIS's script does for spatial_ref_sys; no extension that comes with the server has such a table.
+        const string Extension = """
+            CREATE EXTENSION citext; CREATE TABLE systems (id int PRIMARY KEY); INSERT INTO systems VALUES (1), (2); ALTER EXTENSION citext ADD TABLE systems;
+            UPDATE pg_extension SET extconfig = ARRAY['systems'::regclass], extcondition = '{"WHERE id > 2"}' WHERE extname = 'citext';
+            """;
+        await using var move = await Move.CreateAsync(
+            servers, engine, Extension + "CREATE TABLE t (id int PRIMARY KEY REFERENCES systems); INSERT INTO systems VALUES (3); INSERT INTO t VALUES (1), (3)");
+        await move.OnTargetAsync(Extension + "INSERT INTO systems VALUES (9)");
+        Assert.Equal(CheckStatus.Failed, (await move.CheckAsync())["TargetEmpty"].Status);
+        await move.OnTargetAsync("DELETE FROM systems WHERE id = 9");
+        await move.RunAsync(before: "analyze", meanwhile: () => move.OnSourceAsync("ALTER TABLE t ADD extra int"));
+        await move.ResetAsync();
+        Assert.Equal("{1,2}", await move.OfTargetAsync("ARRAY (TABLE systems ORDER BY 1)"));
+
+        await move.SucceedAsync(before: "fence", meanwhile: () => move.OnSourceAsync("INSERT INTO systems VALUES (4)"));
+
+        await move.AssertEqualAsync();
+    }
+
+    [Fact]
+    public async Task Roles_come_along_on_request_with_their_verifiers()
+    {
+        const string Roles = """
+            SELECT string_agg(concat(to_jsonb(a) - 'oid', shobj_description(oid, 'pg_authid'), (SELECT setconfig FROM pg_db_role_setting WHERE setrole = a.oid),
+              ARRAY (SELECT (roleid::regrole, admin_option)::text FROM pg_auth_members WHERE member = a.oid ORDER BY 1)), ' ' ORDER BY rolname)
+            FROM pg_authid a WHERE rolname IN ('Till "1"', 'tills')
+            """;
+        await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Changelog, """"
+            CREATE ROLE tills NOINHERIT; CREATE ROLE "Till ""1""" LOGIN PASSWORD 'secret' CONNECTION LIMIT 7 VALID UNTIL '2099-01-01' IN ROLE pg_monitor;
+            GRANT tills TO "Till ""1""" WITH ADMIN OPTION; ALTER ROLE tills SET search_path = "a, b", public; COMMENT ON ROLE tills IS 'all tills';
+            CREATE TABLE t (id int PRIMARY KEY); ALTER TABLE t OWNER TO tills;
+            """");
+        await servers.Target.ExecuteAsync(Role);
+        var asked = move.Options with { CopyRoles = true };
+        move.Options = asked with { TargetUri = SwitchoverServers.Uri(servers.Target, move.Name, "shop") };
+        Assert.Contains("cannot be made on the target", (await move.CheckAsync())["Roles"].Evidence, StringComparison.Ordinal);
+        move.Options = asked;
+        Assert.Equal(CheckStatus.Warning, (await move.CheckAsync())["Roles"].Status);
+        Assert.Equal("true", await move.OfTargetAsync("to_regrole('tills') IS NULL"));
+
+        await move.SucceedAsync();
+
+        Assert.Equal(await TwoDatabases.ScalarAsync<string>(move.Source, Roles), await move.OfTargetAsync(Roles));
+    }
+
+    [Fact]
+    public async Task Of_several_hosts_the_one_that_answers_is_taken_and_a_way_back_that_stands_still_is_shown()
+    {
+        var token = TestContext.Current.CancellationToken;
+        await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Logical, "CREATE TABLE t (id int PRIMARY KEY)");
+        var down = $"@127.0.0.1:{ServerProcess.FreePort()},";
+        move.Options = move.Options with { SourceUri = move.Options.SourceUri.Replace("@", down), TargetUri = move.Options.TargetUri.Replace("@", down) };
+        await using var switchover = move.Open();
+        Assert.Equal(SwitchoverState.Idle, (await switchover.DefineAsync(move.Options, token)).State);
+        await move.SucceedAsync();
+        Assert.Equal("", (await switchover.GetStatusAsync(token)).LastError);
+
+        await move.OnSourceAsync("ALTER TABLE t ADD CONSTRAINT few CHECK (id < 1)");
+        await move.OnTargetAsync("INSERT INTO t VALUES (1)");
+
+        await Poll.UntilAsync("the status says so", async () => (await switchover.GetStatusAsync(token)).LastError.Contains("stands still", StringComparison.Ordinal));
+        Assert.Equal(CheckStatus.Warning, (await move.CheckAsync(rollback: true))["WayBackFlow"].Status);
+        await move.OnSourceAsync("ALTER TABLE t DROP CONSTRAINT few");
+        await move.SucceedAsync(rollback: true);
+        await move.AssertEqualAsync();
     }
 
     private void ConnectAs(Move move, string role) => move.Options = move.Options with

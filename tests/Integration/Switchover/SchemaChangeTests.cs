@@ -1,5 +1,6 @@
 using Npgsql;
 using PgCluster.Switchover;
+using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Switchover;
 
@@ -36,6 +37,29 @@ public sealed class SchemaChangeTests(PublishingServers servers)
         await move.AssertEqualAsync();
     }
 
+    [Theory]
+    [InlineData("READ COMMITTED", PostgresErrorCodes.ReadOnlySqlTransaction)]
+    [InlineData("REPEATABLE READ", PostgresErrorCodes.SerializationFailure)]
+    [Trait("Run", "all")]
+    public async Task A_table_whose_statement_spans_the_flip_is_refused(string isolation, string state)
+    {
+        var token = TestContext.Current.CancellationToken;
+        await using var move = await Move.CreateAsync(servers, SwitchoverEngine.Changelog, Schema);
+        await using var holder = await SwitchoverServers.ConnectAsync(move.Options.SourceUri, "holder");
+        await Sql.ExecuteAsync(holder, "SELECT pg_advisory_lock(1)", token);
+        var making = Task.CompletedTask;
+        await move.SucceedAsync(before: "flip", meanwhile: () =>
+        {
+            making = move.OnSourceAsync(
+                $"BEGIN ISOLATION LEVEL {isolation}; CREATE SCHEMA unseen; CREATE TABLE unseen.late AS SELECT pg_advisory_lock(1)::text; COMMIT");
+            return Poll.UntilAsync("the statement waits", () => Sql.ScalarAsync<bool>(holder, "SELECT bool_or(NOT granted) FROM pg_locks", token));
+        });
+
+        await Sql.ExecuteAsync(holder, "SELECT pg_advisory_unlock(1)", token);
+
+        Assert.Equal(state, (await Assert.ThrowsAsync<PostgresException>(() => making)).SqlState);
+    }
+
     [Fact]
     [Trait("Run", "all")]
     public async Task Other_changes_and_a_table_that_is_not_committed_stop_it_once_and_maintenance_does_not()
@@ -50,6 +74,9 @@ public sealed class SchemaChangeTests(PublishingServers servers)
         await using var other = await SwitchoverServers.ConnectAsync(move.Options.SourceUri, "migration");
         report = await move.RunAsync(before: "fence", meanwhile: () => OnOtherAsync("BEGIN; CREATE TABLE late AS SELECT 1"));
         Assert.Contains($"backend {other.ProcessID} in schema public", report.Error, StringComparison.Ordinal);
+        await OnOtherAsync("ROLLBACK");
+        report = await move.RunAsync(before: "fence", meanwhile: () => OnOtherAsync("BEGIN; CREATE SCHEMA unseen; CREATE TABLE unseen.late AS SELECT 1"));
+        Assert.Contains("a table is being made", report.Error, StringComparison.Ordinal);
         await OnOtherAsync("ROLLBACK");
 
         await move.SucceedAsync(before: "fence", meanwhile: async () =>

@@ -1,0 +1,71 @@
+using Npgsql;
+using PgCluster.Client;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Switchover;
+
+/// <summary>Clients that were moved to another cluster.</summary>
+[Trait("Run", "all")]
+public sealed class MoveToClusterTests(MoveToClusterTests.One own, MoveToClusterTests.Two other)
+    : IClassFixture<MoveToClusterTests.One>, IClassFixture<MoveToClusterTests.Two>
+{
+    private static CancellationToken Token => ClusterLab.Token;
+
+    [Fact]
+    public async Task Clients_stay_with_its_primary_through_a_failover_and_come_back()
+    {
+        var source = new UriBuilder(own.Info.Servers[0].Uri) { Path = "app" };
+        var options = new SwitchoverOptions
+        {
+            SourceUri = source.Uri.AbsoluteUri,
+            TargetUri = $"postgresql://{source.UserName}@{string.Join(',', other.Config.Nodes.Reverse().Select(n => $"{n.Host}:{n.Port}"))}/app",
+            CopySchema = true,
+            Schemas = ["shop"],
+        };
+        await SwitchoverServers.ExecuteAsync(options.SourceUri, "CREATE SCHEMA shop AUTHORIZATION app CREATE TABLE t (id serial PRIMARY KEY)");
+        await MoveAsync(options, rollback: false);
+        var first = other.PortOf(await other.PrimaryAsync());
+        Assert.Equal($"{first} 1", await WriteAsync());
+
+        await (await other.Cluster.PrepareAsync(new FailoverRequest { Actor = "it" }, Token)).RunAsync(null, Token);
+
+        var second = other.Config.Nodes.Single(n => n.Port != first).Port;
+        await Poll.UntilAsync("clients write on the new primary", async () => await WriteAsync() == $"{second} 2");
+        await MoveAsync(options, rollback: true);
+        Assert.Equal($"{source.Port} 3", await WriteAsync());
+    }
+
+    private async Task MoveAsync(SwitchoverOptions options, bool rollback)
+    {
+        await using var switchover = SwitchoverClient.Open(options.SourceUri, options.TargetUri, new SwitchoverLimits { HelloWindow = TimeSpan.FromSeconds(0.4) });
+        await (rollback ? Task.CompletedTask : switchover.DefineAsync(options, Token));
+        var report = await switchover.RunAsync(await switchover.PlanAsync(null, rollback, Token), own.Cluster, "test", "it", null, null, Token);
+        Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
+    }
+
+    private async Task<string> WriteAsync()
+    {
+        try
+        {
+            return await TwoDatabases.ScalarAsync<string>(
+                own.ConnectionString("app"), "INSERT INTO shop.t DEFAULT VALUES RETURNING current_setting('port') || ' ' || (SELECT count(*) + 1 FROM shop.t)");
+        }
+        catch (NpgsqlException e)
+        {
+            return e.Message;
+        }
+    }
+
+    public class One : ClusterLab
+    {
+        protected override int Nodes => 1;
+
+        protected override bool Synchronous => false;
+    }
+
+    public sealed class Two : One
+    {
+        protected override int Nodes => 2;
+    }
+}
