@@ -297,9 +297,14 @@ public sealed class SwitchoverClient : IAsyncDisposable
 
         // The redirect names the database that is not the cluster's own, whichever way the run goes.
         var (own, other) = (_away.Databases.SourceUri, _away.Databases.TargetUri);
+        var here = await SwitchoverDatabases.ServerOfAsync(own, _away.Databases.Source, cancellationToken).ConfigureAwait(false);
+        var there = await SwitchoverDatabases.ServerOfAsync(other, _away.Databases.Target, cancellationToken).ConfigureAwait(false);
         var route = cluster?.OpenRoute(
-            new Redirect(links.RunId, RedirectState.Pending, other.Host, other.Port, other.Database ?? other.User ?? "", own.Database ?? own.User ?? ""),
-            actor, way.IsHome, new PrimaryAddress(own.Host, own.Port), await way.Databases.AreOnOneServerAsync(cancellationToken).ConfigureAwait(false));
+            new Redirect(links.RunId, RedirectState.Pending, there.Host, there.Port, other.Database ?? other.User ?? "", own.Database ?? own.User ?? "")
+            {
+                Servers = other.Servers.Count > 1 ? other.Addresses : null,
+            },
+            actor, way.IsHome, new PrimaryAddress(here.Host, here.Port), await way.Databases.AreOnOneServerAsync(cancellationToken).ConfigureAwait(false));
         var site = new SwitchoverSite(way.Databases, catalog, definition with { Options = Redact(options), TargetId = to.DbId }, _limits, links.RunId, _time);
         var engine = way.NewEngine(definition.Engine, catalog, options, links, site);
         return new MoveParts(links.RunId, site, engine, way.NewLeader(from, to), route, cluster is null ? null : cluster.RecordAsync);

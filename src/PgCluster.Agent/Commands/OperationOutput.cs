@@ -63,8 +63,21 @@ internal static class OperationOutput
 }
 
 /// <summary>Says on standard error which step begins: with --json one line each, which a supervisor can follow.</summary>
-internal sealed class StepPrinter(bool json) : IOperationObserver
+internal sealed class StepPrinter(bool json) : IOperationObserver, IProgress<SwitchoverProgress>
 {
+    private const int SecondsBetweenLines = 10;
+
+    private double _nextLine;
+
+    public void Report(SwitchoverProgress value)
+    {
+        if (!json && value.ElapsedSeconds >= _nextLine)
+        {
+            _nextLine = value.ElapsedSeconds + SecondsBetweenLines;
+            Console.Error.WriteLine($"  {value}");
+        }
+    }
+
     public void StepStarting(PlanStep step, StepPhase phase) =>
         Console.Error.WriteLine(json ? $"step {step.Name} {phase}" : $"{(phase == StepPhase.Run ? "" : $"{phase} ".ToLowerInvariant())}{step.Name}: {step.Description}");
 

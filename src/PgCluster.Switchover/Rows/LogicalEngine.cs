@@ -42,7 +42,7 @@ internal sealed class LogicalEngine(
 
         // The snapshot it exports lasts as long as this connection does nothing else.
         var settings = SwitchoverDatabases.SettingsOf(databases.SourceUri);
-        (settings.Host, settings.Port) = await SwitchoverDatabases.ServerOfAsync(databases.Source, cancellationToken).ConfigureAwait(false);
+        (settings.Host, settings.Port) = await SwitchoverDatabases.ServerOfAsync(databases.SourceUri, databases.Source, cancellationToken).ConfigureAwait(false);
         settings.TargetSessionAttributes = null;
         settings.Options = SessionDefaults.Options(databases.SourceUri, await Sql.MajorAsync(databases.Source, cancellationToken).ConfigureAwait(false));
         _slotOwner = new LogicalReplicationConnection(settings.ConnectionString);

@@ -13,6 +13,7 @@ internal sealed class DatabaseMove(
     private MoveParts? _parts;
     private IProgress<SwitchoverProgress>? _progress;
     private bool _isFlipped;
+    private string _failure = "the run has failed";
 
     private SwitchoverOptions Options => definition.Options;
 
@@ -35,7 +36,7 @@ internal sealed class DatabaseMove(
         () =>
         {
             Step("announce", "gather the nodes of the application and begin", [from], limits.HelloWindow + (4 * limits.ResetTimeout) + limits.GuardLockTimeout,
-                ct => Nodes.BeginAsync(ct), undo: ("tell them that it is off", ct => Nodes.CancelAsync("the run has failed", ct)));
+                ct => Nodes.BeginAsync(ct), undo: ("tell them that it is off", ct => Nodes.CancelAsync(_failure, ct)));
             Step("lock", "take the executor's lock and mark the source as in progress", [from], limits.GuardLockTimeout,
                 ct => Site.LockAsync(ct), undo: ("mark it as idle", null), atEnd: ct => Site.UnlockAsync(ct));
             if (!definition.Rollback)
@@ -66,6 +67,11 @@ internal sealed class DatabaseMove(
         if (Options.Stop == SwitchoverStop.Pooler)
         {
             GuardedStep("rehearse", "ask the poolers whether they could lead to the target", null, limits.GuardLockTimeout, RehearseAsync);
+        }
+
+        if (Options.CopyRoles)
+        {
+            WatchedStep("roles", "make the roles that the target's server lacks", to, limits.GuardLockTimeout, ct => Site.BringRolesAsync(ct));
         }
 
         if (Options.CopySchema)
@@ -142,6 +148,11 @@ internal sealed class DatabaseMove(
             {
                 throw new PgClusterException(Reason.SwitchoverCalledOff, why);
             }
+            catch (PgClusterException e)
+            {
+                Remember(e);
+                throw;
+            }
         }, undo);
 
     /// <summary>A guarded step that also ends when the schema changes.</summary>
@@ -182,10 +193,21 @@ internal sealed class DatabaseMove(
             throw new PgClusterException(Reason.PlanStale, why);
         }
 
-        var said = await Site.FlipAsync(cancellationToken).ConfigureAwait(false);
-        _isFlipped = true;
-        return said;
+        try
+        {
+            var said = await Site.FlipAsync(cancellationToken).ConfigureAwait(false);
+            _isFlipped = true;
+            return said;
+        }
+        catch (PgClusterException e)
+        {
+            Remember(e);
+            throw;
+        }
     }
+
+    /// <summary>For whoever asks for the status later. The lines after the first may quote rows.</summary>
+    private void Remember(PgClusterException error) => _failure = $"the run has failed: {error.Message.Split('\n')[0]}";
 
     /// <summary>What a run that failed goes on keeping for the next one, at the cost of the source's disk.</summary>
     private string LeftBehind(OperationReport report) =>

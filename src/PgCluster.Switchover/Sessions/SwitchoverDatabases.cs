@@ -47,8 +47,9 @@ internal sealed class SwitchoverDatabases : IAsyncDisposable
     }
 
     /// <summary>The server that connections lead to now: of several, the primary.</summary>
-    internal static Task<(string Host, int Port)> ServerOfAsync(NpgsqlDataSource database, CancellationToken cancellationToken) => SwitchoverSession.GuardAsync(
-        "Finding the primary", () => Sql.OnAsync(database, connection => Task.FromResult((connection.Host!.Trim('[', ']'), connection.Port)), cancellationToken));
+    internal static Task<(string Host, int Port)> ServerOfAsync(LibpqUri uri, NpgsqlDataSource database, CancellationToken cancellationToken) =>
+        uri.Servers is [var only] ? Task.FromResult(only) : SwitchoverSession.GuardAsync(
+            "Finding the primary", () => Sql.OnAsync(database, c => Task.FromResult((c.Host!.Trim('[', ']'), c.Port)), cancellationToken));
 
     /// <summary>Settings with the password that libpq would find: the driver's own reader gives up at lines of the file that libpq passes over.</summary>
     internal static NpgsqlConnectionStringBuilder SettingsOf(LibpqUri uri)

@@ -40,7 +40,7 @@ public sealed class MoveToClusterTests(MoveToClusterTests.One own, MoveToCluster
     {
         await using var switchover = SwitchoverClient.Open(options.SourceUri, options.TargetUri, new SwitchoverLimits { HelloWindow = TimeSpan.FromSeconds(0.4) });
         await (rollback ? Task.CompletedTask : switchover.DefineAsync(options, Token));
-        var report = await switchover.RunAsync(await switchover.PlanAsync(null, rollback, Token), own.Cluster, "test", "it", null, null, Token);
+        var report = await (await switchover.PrepareAsync(new(rollback, "test", "it") { Cluster = () => own.Cluster }, Token)).RunAsync(null, Token);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
     }
 
