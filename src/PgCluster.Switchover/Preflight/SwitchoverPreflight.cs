@@ -137,7 +137,8 @@ internal static partial class SwitchoverPreflight
     private static IEnumerable<PreflightCheck> ChangelogChecks(SwitchoverFacts facts, SwitchoverOptions options)
     {
         yield return Some("ChangelogKeys", CheckStatus.Failed, [.. facts.Source.Catalog.Tables.Where(t => t.Key.Count == 0).Select(t => $"{t.Name}")],
-            "tables without a key, whose changed rows cannot be named", "give them a primary key, exclude them, or use the logical engine");
+            "tables without a key, whose changed rows cannot be named",
+            "give them a primary key or REPLICA IDENTITY USING INDEX, exclude them, or use the logical engine");
         yield return Triggers("ChangelogSource", facts.Source);
         yield return Silent("ChangelogTarget", facts.Target);
         if (options.WayBack)
