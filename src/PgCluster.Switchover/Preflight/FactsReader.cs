@@ -217,7 +217,7 @@ internal static class FactsReader
         }
 
         // Without a cause in the network it is the login that the driver gave up: no password, or not the protection that was asked for.
-        : facts with { Problem = e is NpgsqlException { InnerException: null } ? DatabaseProblem.Denied : DatabaseProblem.Unreachable, ProblemText = e.Message };
+        : facts with { Problem = e is NpgsqlException { InnerException: null } ? DatabaseProblem.Denied : DatabaseProblem.Unreachable, ProblemText = SwitchoverSession.MessageOf(e) };
 
     private static async Task<DatabaseFacts> PathAsync(NpgsqlDataSource database, DatabaseFacts facts, CancellationToken cancellationToken)
     {

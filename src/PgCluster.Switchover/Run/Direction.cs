@@ -162,7 +162,7 @@ internal sealed class Direction : IAsyncDisposable
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {
             var denied = e is PostgresException { SqlState: ['2', '8', ..] or PostgresErrorCodes.InsufficientPrivilege };
-            throw new PgClusterException(denied ? Reason.AccessDenied : Reason.PostgresUnavailable, $"the {name} cannot be used: {e.Message}", e);
+            throw new PgClusterException(denied ? Reason.AccessDenied : Reason.PostgresUnavailable, $"the {name} cannot be used: {SwitchoverSession.MessageOf(e)}", e);
         }
     }
 

@@ -116,6 +116,11 @@ internal static class SwitchoverSession
         }
     }
 
+    /// <summary>Of several hosts the driver says only that none was suitable, and keeps the causes inside.</summary>
+    internal static string MessageOf(Exception e) => e.InnerException is AggregateException each
+        ? $"none of its hosts answers as a primary: {string.Join("; ", each.InnerExceptions.Select(cause => cause.Message).Distinct())}"
+        : e.Message;
+
     /// <summary>The product's error for one of the driver. Classes 22 and 23 are about what a row holds.</summary>
     internal static PgClusterException Failure(string what, Exception cause) => cause is PostgresException { SqlState: ['2', '2' or '3', ..] } data
         ? new(Reason.DataRejected, $"{what} failed: {data.SqlState} {data.MessageText} -- correct those rows on the source, or what refuses them on the target", cause)
@@ -123,6 +128,6 @@ internal static class SwitchoverSession
             cause is PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege } ? Reason.PreflightFailed : Reason.PostgresUnavailable,
             cause is PostgresException server
                 ? Invariant($"{what} failed: {server.SqlState} {server.MessageText}")
-                : $"{what} failed: {cause.Message}",
+                : $"{what} failed: {MessageOf(cause)}",
             cause);
 }

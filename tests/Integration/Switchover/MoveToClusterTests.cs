@@ -16,10 +16,11 @@ public sealed class MoveToClusterTests(MoveToClusterTests.One own, MoveToCluster
     public async Task Clients_stay_with_its_primary_through_a_failover_and_come_back()
     {
         var source = new UriBuilder(own.Info.Servers[0].Uri) { Path = "app" };
+        var login = new Uri(other.Info.Servers[0].Uri).UserInfo;
         var options = new SwitchoverOptions
         {
             SourceUri = source.Uri.AbsoluteUri,
-            TargetUri = $"postgresql://{source.UserName}@{string.Join(',', other.Config.Nodes.Reverse().Select(n => $"{n.Host}:{n.Port}"))}/app",
+            TargetUri = $"postgresql://{login}@{string.Join(',', other.Config.Nodes.Reverse().Select(n => $"{n.Host}:{n.Port}"))}/app?passfile={other.Config.Postgres.PasswordFile}",
             CopySchema = true,
             Schemas = ["shop"],
         };
@@ -28,6 +29,13 @@ public sealed class MoveToClusterTests(MoveToClusterTests.One own, MoveToCluster
         var first = other.PortOf(await other.PrimaryAsync());
         Assert.Equal($"{first} 1", await WriteAsync());
 
+        // The other cluster has other passwords.
+        await UntilCheckAsync(CheckStatus.Failed);
+        var file = own.Config.Postgres.PasswordFile;
+        var password = LibpqUri.Parse(options.TargetUri).FindPassword();
+        await File.WriteAllLinesAsync(file, [.. other.Config.Nodes.Select(n => $"*:{n.Port}:*:*:{password}"), .. await File.ReadAllLinesAsync(file, Token)], Token);
+        await UntilCheckAsync(CheckStatus.Passed);
+
         await (await other.Cluster.PrepareAsync(new FailoverRequest { Actor = "it" }, Token)).RunAsync(null, Token);
 
         var second = other.Config.Nodes.Single(n => n.Port != first).Port;
@@ -35,6 +43,9 @@ public sealed class MoveToClusterTests(MoveToClusterTests.One own, MoveToCluster
         await MoveAsync(options, rollback: true);
         Assert.Equal($"{source.Port} 3", await WriteAsync());
     }
+
+    private Task UntilCheckAsync(CheckStatus status) => Poll.UntilAsync(
+        $"the check is {status}", async () => (await own.Cluster.CheckAsync(Token)).Single(c => c.Name == "ClientsElsewhere").Status == status);
 
     private async Task MoveAsync(SwitchoverOptions options, bool rollback)
     {
