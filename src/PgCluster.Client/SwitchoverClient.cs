@@ -60,7 +60,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         var definition = new SwitchoverDefinition(Redact(options), SwitchoverEngine.Auto);
 
         // Only whether they are one is asked here: no subscription is tried.
-        var facts = await _away.ReadFactsAsync(options with { Engine = SwitchoverEngine.Changelog }, cancellationToken).ConfigureAwait(false);
+        var facts = await _away.ReadFactsAsync(options with { Engine = SwitchoverEngine.Changelog, CopySchema = false, CopyRoles = false }, cancellationToken).ConfigureAwait(false);
         if (facts.SameDatabase)
         {
             throw new PgClusterException(Reason.PreflightFailed, $"source and target are the same database: {Source}");
@@ -137,21 +137,24 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         var view = await SwitchoverReplay.ReadAsync(log, cancellationToken).ConfigureAwait(false);
         var (words, progress) = SwitchoverStatusText.Parse(view.LastStatus);
         var wayBack = await way.ReadLagAsync(source.RunId, definition, cancellationToken).ConfigureAwait(false);
+        var flow = wayBack is not null && (source.WasLeft || target.WasLeft) && !view.IsRunning
+            ? await WayBack.CheckFlowAsync(way, source.RunId!.Value, cancellationToken).ConfigureAwait(false)
+            : null;
         return new SwitchoverStatus
         {
             SourceUri = ShownUris.Show(_away.From),
             TargetUri = ShownUris.Show(_away.To),
-            State = view.State,
+            State = view == SwitchoverView.Initial ? SwitchoverState.Idle : view.State,
             SourcePointer = source.Pointer,
             TargetPointer = target.Pointer,
             InCharge = way.Databases.SourceUri.ToString(),
             RunId = source.RunId,
             Engine = definition.Engine == SwitchoverEngine.Auto ? definition.Options.Engine : definition.Engine,
-            WayBack = wayBack is not null && source.WasLeft,
+            WayBack = wayBack is not null && source.WasLeft && flow?.Status != CheckStatus.Failed,
             Lag = wayBack,
             Leader = view.IsRunning ? view.Leader : null,
             LastStatus = words,
-            LastError = view.LastError,
+            LastError = flow is { Status: not CheckStatus.Passed } ? $"{flow.Evidence} -- {flow.Remedy}" : view.LastError,
             Progress = view.IsRunning ? progress : null,
             SourceVersion = sourceVersion,
             TargetVersion = targetVersion,
@@ -213,6 +216,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         var engine = taken.NewEngine(definition.Engine, catalog, definition.Options, RunLinks.Of(runId, taken.IsHome));
         await using var engineGuard = engine.ConfigureAwait(false);
         await engine.AbandonAsync(cancellationToken).ConfigureAwait(false);
+        await taken.OnSourceAsync(left => ReplicaTriggers.RestoreAsync(left, cancellationToken)).ConfigureAwait(false);
         return await GetStatusAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -291,9 +295,14 @@ internal sealed class SwitchoverClient : IAsyncDisposable
 
         // The redirect names the database that is not the cluster's own, whichever way the run goes.
         var (own, other) = (_away.Databases.SourceUri, _away.Databases.TargetUri);
+        var here = await SwitchoverDatabases.ServerOfAsync(own, _away.Databases.Source, cancellationToken).ConfigureAwait(false);
+        var there = await SwitchoverDatabases.ServerOfAsync(other, _away.Databases.Target, cancellationToken).ConfigureAwait(false);
         var route = cluster?.OpenRoute(
-            new Redirect(links.RunId, RedirectState.Pending, other.Host, other.Port, other.Database ?? other.User ?? "", own.Database ?? own.User ?? ""),
-            actor, way.IsHome, new PrimaryAddress(own.Host, own.Port), await way.Databases.AreOnOneServerAsync(cancellationToken).ConfigureAwait(false));
+            new Redirect(links.RunId, RedirectState.Pending, there.Host, there.Port, other.Database ?? other.User ?? "", own.Database ?? own.User ?? "")
+            {
+                Servers = other.Servers.Count > 1 ? other.Addresses : null,
+            },
+            actor, way.IsHome, new PrimaryAddress(here.Host, here.Port), await way.Databases.AreOnOneServerAsync(cancellationToken).ConfigureAwait(false));
         var site = new SwitchoverSite(way.Databases, catalog, definition with { Options = Redact(options), TargetId = to.DbId }, _limits, links.RunId, _time);
         var engine = way.NewEngine(definition.Engine, catalog, options, links, site);
         return new MoveParts(links.RunId, site, engine, way.NewLeader(from, to), route, cluster is null ? null : cluster.RecordAsync);
@@ -337,7 +346,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             lag is { } behind
                 ? new("WayBack", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{to} is {behind} behind {from} ({definition.Engine})"))
                 : new("WayBack", CheckStatus.Failed, $"nothing flows from {from} to {to}", "the way back ends with Complete-PgSwitchover; move the application by a switchover of its own", Reason.SwitchoverNotReady),
-            .. lag is null ? [] : await WayBack.CheckAsync(way.Databases, definition.Options, now.RunId!.Value, cancellationToken).ConfigureAwait(false),
+            .. lag is null ? [] : await WayBack.CheckAsync(way, definition.Options, now.RunId!.Value, cancellationToken).ConfigureAwait(false),
         ];
         var options = way.WithUris(definition.Options) with
         {

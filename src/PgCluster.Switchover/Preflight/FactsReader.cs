@@ -95,16 +95,10 @@ internal static class FactsReader
         ORDER BY 1
         """;
 
-    private const string ReplicaTriggers = $"""
-        SELECT n.nspname || '.' || c.relname || '.' || g.tgname
-        FROM pg_trigger g JOIN pg_class c ON c.oid = g.tgrelid JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_proc p ON p.oid = g.tgfoid
-        WHERE NOT g.tgisinternal AND g.tgenabled IN ('A', 'R')
-          AND p.pronamespace NOT IN (SELECT oid FROM pg_namespace WHERE nspname = 'pgcluster_switchover') AND {CatalogReader.Wanted}
-        ORDER BY 1
-        """;
+    private const string Triggers = $"SELECT n.nspname || '.' || c.relname || '.' || g.tgname FROM {ReplicaTriggers.Active} ORDER BY 1";
 
-    private const string EventTriggers = """
-        SELECT e.evtname::text FROM pg_event_trigger e WHERE e.evtenabled <> 'D'
+    private const string EventTriggers = $"""
+        SELECT e.evtname::text FROM pg_event_trigger e WHERE e.evtenabled <> 'D' AND e.evtname <> '{WriteFence.TriggerName}'
           AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_event_trigger'::regclass AND d.objid = e.oid AND d.deptype = 'e')
         ORDER BY 1
         """;
@@ -160,7 +154,7 @@ internal static class FactsReader
             };
             return source is null || target is null || sides.Any(s => s.Problem != DatabaseProblem.None)
                 ? facts
-                : await TogetherAsync(source, target, facts, options, cancellationToken).ConfigureAwait(false);
+                : await TogetherAsync(source, target, facts, options, time, cancellationToken).ConfigureAwait(false);
         }
         finally
         {
@@ -221,7 +215,7 @@ internal static class FactsReader
         }
 
         // Without a cause in the network it is the login that the driver gave up: no password, or not the protection that was asked for.
-        : facts with { Problem = e is NpgsqlException { InnerException: null } ? DatabaseProblem.Denied : DatabaseProblem.Unreachable, ProblemText = e.Message };
+        : facts with { Problem = e is NpgsqlException { InnerException: null } ? DatabaseProblem.Denied : DatabaseProblem.Unreachable, ProblemText = SwitchoverSession.MessageOf(e) };
 
     private static async Task<DatabaseFacts> PathAsync(NpgsqlDataSource database, DatabaseFacts facts, CancellationToken cancellationToken)
     {
@@ -310,7 +304,7 @@ internal static class FactsReader
             Tablespaces = [.. relations.Select(r => r.Tablespace).Where(t => t.Length > 0).Distinct()],
             OidColumns = await NamesAsync(OidColumns).ConfigureAwait(false),
             EventTriggers = await NamesAsync(EventTriggers).ConfigureAwait(false),
-            ReplicaTriggers = await NamesAsync(ReplicaTriggers).ConfigureAwait(false),
+            ReplicaTriggers = await NamesAsync(Triggers).ConfigureAwait(false),
             Publications = await NamesAsync(Publications).ConfigureAwait(false),
             LongestTransaction = (await ListAsync(LongestTransaction, Transaction).ConfigureAwait(false)).FirstOrDefault(),
             Prepared = await ListAsync(Prepared, Transaction).ConfigureAwait(false),
@@ -327,7 +321,7 @@ internal static class FactsReader
 
     /// <summary>What only both together show: whether they are one, whether they reach each other, and whether the tables that will be filled are empty.</summary>
     private static async Task<SwitchoverFacts> TogetherAsync(
-        NpgsqlDataSource source, NpgsqlDataSource target, SwitchoverFacts facts, SwitchoverOptions options, CancellationToken cancellationToken)
+        NpgsqlDataSource source, NpgsqlDataSource target, SwitchoverFacts facts, SwitchoverOptions options, TimeProvider time, CancellationToken cancellationToken)
     {
         var side = facts.Source;
         try
@@ -336,6 +330,11 @@ internal static class FactsReader
             await using var holderGuard = holder.ConfigureAwait(false);
             var logical = options.Engine != SwitchoverEngine.Changelog;
             var from = facts.Source.Catalog.Tables.Count == 0 ? facts.Source : await Trials.OfRowsAsync(holder, facts.Source, options, cancellationToken).ConfigureAwait(false);
+            if (options.CopySchema && from.Catalog.ForeignKeys.Count > 0)
+            {
+                facts = facts with { Orphans = await Orphans.FindAsync(holder, options, time, cancellationToken).ConfigureAwait(false) };
+            }
+
             if (logical && options.WayBack)
             {
                 from = await Trials.OfSubscriptionAsync(holder, from, facts.Target, options.TargetUri, options.TargetUriForSource, cancellationToken).ConfigureAwait(false);
@@ -363,6 +362,7 @@ internal static class FactsReader
             return facts with
             {
                 SameDatabase = same,
+                RoleProblem = options.CopyRoles ? await Trials.OfRolesAsync(source, target, cancellationToken).ConfigureAwait(false) : null,
                 Source = from,
                 Target = to with { NotEmpty = await NotEmptyAsync(connection, facts, cancellationToken).ConfigureAwait(false) },
             };
@@ -376,12 +376,12 @@ internal static class FactsReader
 
     private static async Task<IReadOnlyList<string>> NotEmptyAsync(NpgsqlConnection connection, SwitchoverFacts facts, CancellationToken cancellationToken)
     {
-        var there = facts.Target.Catalog.Tables.Select(t => t.Name).ToHashSet();
+        var there = facts.Target.Catalog.Tables.ToDictionary(t => t.Name, t => t.UsersRows);
         var closed = facts.Target.NotReadable.ToHashSet(StringComparer.Ordinal);
         var found = new List<string>();
-        foreach (var tables in facts.Source.Catalog.Tables.Select(t => t.Name).Where(n => there.Contains(n) && !closed.Contains($"{n}")).Chunk(TablesAtOnce))
+        foreach (var tables in facts.Source.Catalog.Tables.Select(t => t.Name).Where(n => there.ContainsKey(n) && !closed.Contains($"{n}")).Chunk(TablesAtOnce))
         {
-            var sql = string.Join(" UNION ALL ", tables.Select(n => $"SELECT {TableName.Literal($"{n}")}::text WHERE EXISTS (SELECT FROM ONLY {n.Sql})"));
+            var sql = string.Join(" UNION ALL ", tables.Select(n => $"SELECT {TableName.Literal($"{n}")}::text WHERE EXISTS (SELECT FROM ONLY {n.Sql} {there[n]})"));
             found.AddRange(await ListAsync(connection, sql, null, row => row.GetString(0), cancellationToken).ConfigureAwait(false));
         }
 

@@ -136,7 +136,8 @@ internal static partial class SwitchoverPreflight
     private static IEnumerable<PreflightCheck> ChangelogChecks(SwitchoverFacts facts, SwitchoverOptions options)
     {
         yield return Some("ChangelogKeys", CheckStatus.Failed, [.. facts.Source.Catalog.Tables.Where(t => t.Key.Count == 0).Select(t => $"{t.Name}")],
-            "tables without a key, whose changed rows cannot be named", "give them a primary key, exclude them, or use the logical engine");
+            "tables without a key, whose changed rows cannot be named",
+            "give them a primary key or REPLICA IDENTITY USING INDEX, exclude them, or use the logical engine");
         yield return Triggers("ChangelogSource", facts.Source);
         yield return Silent("ChangelogTarget", facts.Target);
         if (options.WayBack)
@@ -178,13 +179,12 @@ internal static partial class SwitchoverPreflight
                 $"create the target's database with ENCODING '{source.Encoding}'");
         yield return Collations(source, target);
         yield return Extensions(source, target, options);
-        yield return Some("Roles", options.CopySchema ? CheckStatus.Failed : CheckStatus.Warning, [.. source.UsedRoles.Except(target.Roles)],
-            "roles that own or use what is moved and do not exist on the target", "CREATE ROLE on the target (pg_dumpall --roles-only shows how)");
+        yield return Roles(facts, options);
 
         if (options.CopySchema)
         {
             yield return SchemaToolRule.Check(facts.DumpMajor, source.Major, target.Major);
-            var there = target.Catalog.Tables.Select(t => t.Name).Concat(target.Catalog.Parents).ToHashSet();
+            var there = target.Catalog.Tables.Where(t => !t.OfExtension).Select(t => t.Name).Concat(target.Catalog.Parents).ToHashSet();
             string[] both = [.. source.Catalog.Tables.Select(t => t.Name).Concat(source.Catalog.Parents).Where(there.Contains).Select(n => $"{n}")];
             yield return facts.Resumes && both.Length > 0
                 ? Pass("TargetSchema", Invariant($"{both.Length} tables are there from the interrupted run"))
@@ -198,14 +198,15 @@ internal static partial class SwitchoverPreflight
                 ? Some("Schema", CheckStatus.Failed, Texts(differences.Where(d => d.Refuses)), "differences of the schema that would lose or refuse rows",
                     "bring the target's schema in line, or use CopySchema with an empty target")
                 : Some("Schema", CheckStatus.Warning, Texts(differences), "differences of the schema that no row fails on", "see whether they are meant");
-            var carried = source.Catalog.Tables.Select(t => $"{t.Name}").ToHashSet();
-            var filled = target.NotEmpty.Where(carried.Contains).ToArray();
-            yield return facts.Resumes && filled.Length > 0
-                ? Pass("TargetEmpty", Invariant($"{filled.Length} tables hold rows of the interrupted run"))
-                : options.TruncateTarget
-                ? Some("TargetEmpty", CheckStatus.Warning, filled, "tables of the target hold rows, which will be removed", "see that nobody needs them")
-                : Some("TargetEmpty", CheckStatus.Failed, filled, "tables of the target that hold rows", "empty them, or use TruncateTarget");
         }
+
+        var carried = source.Catalog.Tables.Where(t => t.OfExtension || !options.CopySchema).Select(t => $"{t.Name}").ToHashSet();
+        var filled = target.NotEmpty.Where(carried.Contains).ToArray();
+        yield return facts.Resumes && filled.Length > 0
+            ? Pass("TargetEmpty", Invariant($"{filled.Length} tables hold rows of the interrupted run"))
+            : options.TruncateTarget
+            ? Some("TargetEmpty", CheckStatus.Warning, filled, "tables of the target hold rows, which will be removed", "see that nobody needs them")
+            : Some("TargetEmpty", CheckStatus.Failed, filled, "tables of the target that hold rows", "empty them, or use TruncateTarget");
 
         yield return Warn("DiskSpace",
             Invariant($"the tables have {source.Catalog.Tables.Sum(t => t.Bytes) / 1048576.0:0.0} MiB without indexes")
@@ -281,15 +282,10 @@ internal static partial class SwitchoverPreflight
         yield return Some("TargetEventTriggers", CheckStatus.Warning, target.EventTriggers,
             "event triggers of the target fire when the run makes or drops objects there",
             "see that they let that pass");
-        yield return Some("TargetTriggers", CheckStatus.Failed, target.ReplicaTriggers,
-            "triggers ENABLE ALWAYS or REPLICA on the target would act on carried rows a second time",
-            "ALTER TABLE … DISABLE TRIGGER until the switchover is done");
-        if (options.WayBack || options.CopySchema)
+        yield return Muted("TargetTriggers", target);
+        if (options.WayBack)
         {
-            yield return Some("SourceTriggers", options.CopySchema ? CheckStatus.Failed : CheckStatus.Warning, source.ReplicaTriggers,
-                options.CopySchema ? "triggers ENABLE ALWAYS or REPLICA would come over with the schema and act on carried rows a second time"
-                    : "triggers ENABLE ALWAYS or REPLICA on the source act on rows that flow back",
-                "ALTER TABLE … DISABLE TRIGGER, or ENABLE TRIGGER without ALWAYS");
+            yield return Muted("SourceTriggers", source);
         }
 
         yield return Some("Tablespaces", CheckStatus.Warning, options.CopySchema ? source.Tablespaces : [],
@@ -302,6 +298,10 @@ internal static partial class SwitchoverPreflight
             yield return check;
         }
     }
+
+    private static PreflightCheck Muted(string name, DatabaseFacts side) => Some(name, CheckStatus.Failed,
+        [.. side.ReplicaTriggers.Where(t => side.NotOwned.Any(table => t.StartsWith(table + ".", StringComparison.Ordinal)))],
+        $"triggers ENABLE ALWAYS or REPLICA would act on carried rows a second time, and {side.User} may not mute them", "connect as the owner of their tables");
 
     private static IEnumerable<PreflightCheck> ForeignKeys(DatabaseFacts source)
     {

@@ -40,6 +40,8 @@ internal sealed class LogicalEngine(
 
         // The snapshot it exports lasts as long as this connection does nothing else.
         var settings = SwitchoverDatabases.SettingsOf(databases.SourceUri);
+        (settings.Host, settings.Port) = await SwitchoverDatabases.ServerOfAsync(databases.SourceUri, databases.Source, cancellationToken).ConfigureAwait(false);
+        settings.TargetSessionAttributes = null;
         settings.Options = SessionDefaults.Options(databases.SourceUri, await Sql.MajorAsync(databases.Source, cancellationToken).ConfigureAwait(false));
         _slotOwner = new LogicalReplicationConnection(settings.ConnectionString);
         await _slotOwner.Open(cancellationToken).ConfigureAwait(false);
@@ -181,6 +183,12 @@ internal sealed class LogicalEngine(
         {
             await SubscribeAsync(cancellationToken).ConfigureAwait(false);
             await _link.SettleAsync(time, cancellationToken).ConfigureAwait(false);
+        }
+
+        if (options.CopySchema)
+        {
+            // Triggers come next too, and are muted only when all are there.
+            await _link.HaltAsync(time, cancellationToken).ConfigureAwait(false);
         }
 
         static IEnumerable<TableName> Keyed(SwitchoverCatalog catalog) => catalog.Tables.Where(t => t.Key.Count > 0).Select(t => t.Name);

@@ -108,6 +108,10 @@ internal sealed class Direction : IAsyncDisposable
             await engine.AbandonAsync(cancellationToken).ConfigureAwait(false);
         }
 
+        var connection = await Databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        await using var guard = connection.ConfigureAwait(false);
+        await NewTableRefusal.EndAsync(connection, cancellationToken).ConfigureAwait(false);
+
         // The rows of another target are not that run's.
         if (!await LeadsToTargetAsync(definition, cancellationToken).ConfigureAwait(false))
         {
@@ -117,6 +121,7 @@ internal sealed class Direction : IAsyncDisposable
         var site = new SwitchoverSite(Databases, catalog, definition, _limits, runId, _time);
         await using var siteGuard = site.ConfigureAwait(false);
         await site.ClearTargetAsync(cancellationToken).ConfigureAwait(false);
+        await OnTargetAsync(target => ReplicaTriggers.RestoreAsync(target, cancellationToken)).ConfigureAwait(false);
     }
 
     /// <summary>What the target lacks; null when nothing flows to it.</summary>
@@ -157,7 +162,7 @@ internal sealed class Direction : IAsyncDisposable
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {
             var denied = e is PostgresException { SqlState: ['2', '8', ..] or PostgresErrorCodes.InsufficientPrivilege };
-            throw new PgClusterException(denied ? Reason.AccessDenied : Reason.PostgresUnavailable, $"the {name} cannot be used: {e.Message}", e);
+            throw new PgClusterException(denied ? Reason.AccessDenied : Reason.PostgresUnavailable, $"the {name} cannot be used: {SwitchoverSession.MessageOf(e)}", e);
         }
     }
 

@@ -50,6 +50,8 @@ internal sealed class SwitchoverSite(
             await SchemaOutline.KeepAsync(_session, runId, catalog.Outline, cancellationToken).ConfigureAwait(false);
         }
 
+        await NewTableRefusal.BeginAsync(_session, Options, RefusalFor(databases.TargetUri.ToString()), cancellationToken).ConfigureAwait(false);
+        await MuteTargetAsync(cancellationToken).ConfigureAwait(false);
         return Invariant($"lock {limits.ExecutorLock} held by backend {_session.ProcessID}");
     }
 
@@ -64,8 +66,13 @@ internal sealed class SwitchoverSite(
         try
         {
             var idle = $"UPDATE pgcluster_switchover.state SET current_state = 'idle', changed_at = clock_timestamp() WHERE current_state = 'in_progress' AND run_id = '{runId}'";
-            return await Sql.ExecuteAsync(session, idle, cancellationToken).ConfigureAwait(false) == 1
-                ? "the source stays in charge and is marked as idle" : "the target is in charge";
+            if (await Sql.ExecuteAsync(session, idle, cancellationToken).ConfigureAwait(false) != 1)
+            {
+                return "the target is in charge";
+            }
+
+            await NewTableRefusal.EndAsync(session, cancellationToken).ConfigureAwait(false);
+            return "the source stays in charge and is marked as idle";
         }
         catch (Exception e) when (e is NpgsqlException or InvalidOperationException)
         {
@@ -85,6 +92,10 @@ internal sealed class SwitchoverSite(
     public Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken) =>
         _watch.DuringAsync(token => SwitchoverSession.GuardAsync("A statement", () => run(token)), cancellationToken);
 
+    /// <inheritdoc/>
+    public Task<string> BringRolesAsync(CancellationToken cancellationToken) => RoleTransfer.BringAsync(databases.Source, databases.Target, trial: false, cancellationToken);
+
+    /// <inheritdoc/>
     public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => DatabaseSettings.BringAsync(databases, cancellationToken);
 
     public Task<string> AnalyzeAsync(CancellationToken cancellationToken) => TargetStatistics.GatherAsync(databases, catalog, Options, cancellationToken);
@@ -94,7 +105,7 @@ internal sealed class SwitchoverSite(
         // It came over whole or not at all, so one look tells what an interrupted run has done.
         var target = await CatalogReader.ReadAsync(databases.Target, Options, cancellationToken).ConfigureAwait(false);
         var there = target.Tables.Select(t => t.Name).ToHashSet();
-        return catalog.Tables.Count > 0 && catalog.Tables.All(t => there.Contains(t.Name))
+        return catalog.Tables.Any(t => !t.OfExtension) && catalog.Tables.All(t => there.Contains(t.Name))
             ? "brought over before"
             : await BringSchemaFirstAsync(cancellationToken).ConfigureAwait(false);
     }
@@ -102,7 +113,8 @@ internal sealed class SwitchoverSite(
     /// <summary>Empties the target of what the run brought over: the schema, or the rows when the schema was there before.</summary>
     public async Task ClearTargetAsync(CancellationToken cancellationToken)
     {
-        if (await Sql.ScalarAsync(databases.Target, $"SELECT to_regclass('{SchemaBefore}')::text", cancellationToken).ConfigureAwait(false) is not null)
+        var broughtSchema = await Sql.ScalarAsync(databases.Target, $"SELECT to_regclass('{SchemaBefore}')::text", cancellationToken).ConfigureAwait(false) is not null;
+        if (broughtSchema)
         {
             var before = await Sql.ListAsync(databases.Target, $"SELECT object FROM {SchemaBefore}", cancellationToken).ConfigureAwait(false);
             using (var schema = new SchemaTransfer(databases, Options, new SchemaInventory(before), time))
@@ -111,7 +123,6 @@ internal sealed class SwitchoverSite(
             }
 
             await Sql.ExecuteAsync(databases.Target, $"DROP TABLE IF EXISTS {SchemaBefore}", cancellationToken).ConfigureAwait(false);
-            return;
         }
 
         var there = await CatalogReader.ReadAsync(databases.Target, Options, cancellationToken).ConfigureAwait(false);
@@ -119,12 +130,18 @@ internal sealed class SwitchoverSite(
         var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = target.ConfigureAwait(false);
         await SwitchoverSession.BeginApplyAsync(target, durable: true, cancellationToken).ConfigureAwait(false);
-        await TargetTables.TruncateAsync(target, [.. there.Tables.Select(t => t.Name).Where(ours.Contains)], cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
+        var filled = there.Tables.Where(t => ours.Contains(t.Name)).ToLookup(t => t.OfExtension);
+        await TargetTables.TruncateAsync(target, broughtSchema ? [] : [.. filled[false].Select(t => t.Name)], cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(target, [.. filled[true].Select(t => $"DELETE FROM ONLY {t.Name.Sql} {t.UsersRows}"), "COMMIT"], cancellationToken).ConfigureAwait(false);
     }
 
-    public async Task<string> FinishSchemaAsync(CancellationToken cancellationToken) =>
-        await _schema.PostDataAsync(cancellationToken).ConfigureAwait(false);
+    /// <inheritdoc/>
+    public async Task<string> FinishSchemaAsync(CancellationToken cancellationToken)
+    {
+        var said = await _schema.PostDataAsync(cancellationToken).ConfigureAwait(false);
+        await MuteTargetAsync(cancellationToken).ConfigureAwait(false);
+        return said;
+    }
 
     public Task<string> VerifyAsync(Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken) =>
         new LiveVerification(this, databases, Options, time).RunAsync(catalog.Tables, drain, cancellationToken);
@@ -172,12 +189,14 @@ internal sealed class SwitchoverSite(
         }
 
         await SwitchoverObjects.DefineAsync(target, runId, (definition with { Arrived = true }).ToJson(), cancellationToken).ConfigureAwait(false);
+        await ReplicaTriggers.RestoreAsync(target, cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
         return _targetMessage is null ? "it takes writes" : "it takes writes again";
     }
 
     public async Task<string> CloseTargetAsync(CancellationToken cancellationToken)
     {
+        await MuteTargetAsync(cancellationToken).ConfigureAwait(false);
         if (_targetMessage is not { } message)
         {
             return "nobody was sent there";
@@ -200,8 +219,7 @@ internal sealed class SwitchoverSite(
         try
         {
             var message = RefusalFor(databases.TargetUri.ToString());
-            await fence.UseAsync(source => NewTableRefusal.BeginAsync(source, Options, message, cancellationToken)).ConfigureAwait(false);
-            await fence.FlipAsync(runId, message, source => _watch.RequireUnchangedAsync(source, cancellationToken), cancellationToken).ConfigureAwait(false);
+            await fence.FlipAsync(runId, message, LastAsync, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is NpgsqlException or OperationCanceledException or InvalidOperationException or TimeoutException)
         {
@@ -211,6 +229,12 @@ internal sealed class SwitchoverSite(
 
         _fence = null;
         return $"{databases.SourceUri} refuses writes, {databases.TargetUri} is in charge";
+
+        async Task LastAsync(NpgsqlConnection source)
+        {
+            await _watch.RequireUnchangedAsync(source, cancellationToken).ConfigureAwait(false);
+            await (Options.WayBack ? ReplicaTriggers.MuteAsync(source, Options, cancellationToken) : Task.CompletedTask).ConfigureAwait(false);
+        }
     }
 
     public async ValueTask DisposeAsync()
@@ -230,6 +254,10 @@ internal sealed class SwitchoverSite(
             cancellationToken, ("objects", before.Objects.ToArray())).ConfigureAwait(false);
         return await _schema.PreDataAsync(cancellationToken).ConfigureAwait(false);
     }
+
+    private Task<int> MuteTargetAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync(
+        "Muting the target's triggers",
+        () => Sql.OnAsync(databases.Target, target => ReplicaTriggers.MuteAsync(target, Options, cancellationToken), cancellationToken));
 
     private static string RefusalFor(string next) => $"this database was switched over: the application's database is {next} now";
 
@@ -273,6 +301,9 @@ internal interface ISwitchoverSite : IAsyncDisposable
 
     /// <summary>Runs a long step, and fails with <see cref="Reason.SchemaChanged"/> when the source's schema is no longer the one the run began with.</summary>
     Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken);
+
+    /// <summary>Makes the roles that the target's server lacks.</summary>
+    Task<string> BringRolesAsync(CancellationToken cancellationToken);
 
     /// <summary>Brings over what has to be there before the rows.</summary>
     Task<string> BringSchemaAsync(CancellationToken cancellationToken);

@@ -44,6 +44,11 @@ internal sealed class SwitchoverDatabases : IAsyncDisposable
         await Target.DisposeAsync().ConfigureAwait(false);
     }
 
+    /// <summary>The server that connections lead to now: of several, the primary.</summary>
+    internal static Task<(string Host, int Port)> ServerOfAsync(LibpqUri uri, NpgsqlDataSource database, CancellationToken cancellationToken) =>
+        uri.Servers is [var only] ? Task.FromResult(only) : SwitchoverSession.GuardAsync(
+            "Finding the primary", () => Sql.OnAsync(database, c => Task.FromResult((c.Host!.Trim('[', ']'), c.Port)), cancellationToken));
+
     /// <summary>Settings with the password that libpq would find: the driver's own reader gives up at lines of the file that libpq passes over.</summary>
     internal static NpgsqlConnectionStringBuilder SettingsOf(LibpqUri uri)
     {
