@@ -11,10 +11,13 @@ static class TestAreas
     {
         ["module/"] = ["Module"],
         ["docs/cmdlets.md"] = ["Module"],
+        ["docs/certificates.md"] = ["Install"],
+        ["docs/first-cluster.md"] = ["Install"],
         ["examples/"] = ["Module", "Failover"],
         ["packaging/"] = ["Install"],
         ["protos/"] = ["Grpc", "Failover", "Upgrade"],
         ["src/PgCluster.Adapters/"] = ["Failover"],
+        ["src/PgCluster.Adapters/Certificates/"] = ["Access", "Grpc"],
         ["src/PgCluster.Adapters/Guard/"] = ["Leadership"],
         ["src/PgCluster.Adapters/Peers/"] = ["Failover"],
         ["src/PgCluster.Adapters/Process/"] = ["Process", "Postgres", "Leadership"],
@@ -51,10 +54,12 @@ static class TestAreas
     static readonly Dictionary<string, (string Area, bool IsQuick)> Pester = new(StringComparer.Ordinal)
     {
         ["AsyncCmdlet"] = ("Module", true),
+        ["Certificates"] = ("Access", true),
         ["Cluster"] = ("Failover", true),
         ["Cmdlets"] = ("Module", true),
         ["Daemons"] = ("Upgrade", true),
         ["Examples"] = ("Module", false),
+        ["FirstCluster"] = ("Install", false),
         ["Help"] = ("Module", true),
         ["Install"] = ("Install", true),
         ["LoadContext"] = ("Module", true),

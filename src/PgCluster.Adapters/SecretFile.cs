@@ -44,6 +44,7 @@ public static class SecretFile
         string[] files =
         [
             config.Tls.KeyFile, config.Etcd.KeyFile, config.Etcd.PasswordFile, config.Postgres.PasswordFile, .. config.Poolers.Select(p => p.PasswordFile),
+            .. config.Notifications.SelectMany(n => new[] { n.UrlFile, n.PasswordFile }),
             .. config.Nodes.Where(n => Directory.Exists(n.DataDirectory)).Select(n => n.LogFile.Length > 0 ? n.LogFile : PackagedServer.LogFile(n.DataDirectory)),
         ];
         return [.. files.Distinct().Where(File.Exists).Where(IsOpen)];

@@ -80,7 +80,8 @@ public sealed partial class ClusterConnection
         var rehearsing = OrNullAsync(RehearseElectionAsync(cancellationToken));
         var clocks = ReadClocksAsync(site, cancellationToken);
         var settings = ReadSettingsAsync(site, cancellationToken);
-        await Task.WhenAll(viewing, agreeing, rehearsing, clocks, settings).ConfigureAwait(false);
+        var certificates = new ClusterDiagnostics(site.Config, site.Peers, _time).CheckCertificatesAsync(cancellationToken);
+        await Task.WhenAll(viewing, agreeing, rehearsing, clocks, settings, certificates).ConfigureAwait(false);
         var view = await viewing.ConfigureAwait(false);
         var ballot = view.Store.HasQuorum ? await OrNullAsync(ElectionBallot.ReadAsync(_store, _file, cancellationToken)).ConfigureAwait(false) : null;
         var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken).ConfigureAwait(false);
@@ -97,7 +98,14 @@ public sealed partial class ClusterConnection
             Outlook = await rehearsing.ConfigureAwait(false),
             ClockOffsets = await clocks.ConfigureAwait(false),
             Settings = await settings.ConfigureAwait(false),
-        });
+        }).Concat(await certificates.ConfigureAwait(false)).ToArray();
+    }
+
+    /// <summary>The way to the nodes' logs and to their test messages.</summary>
+    public async Task<ClusterDiagnostics> GetDiagnosticsAsync(CancellationToken cancellationToken)
+    {
+        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
+        return new(site.Config, site.Peers, _time);
     }
 
     /// <summary>True when no check failed; a warning is no failure.</summary>

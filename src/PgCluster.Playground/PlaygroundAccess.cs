@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Text;
+using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Configuration;
 

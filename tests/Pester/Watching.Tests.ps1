@@ -40,6 +40,19 @@ AfterAll {
 }
 
 Describe 'A cluster that is checked' -Tag Cluster {
+    It 'has the logs of all nodes in one order of time' {
+        $lines = Get-PgClusterLog -Duration 1h 3>$null
+        @($lines | Group-Object Node, Source).Count | Should -Be 6
+        $lines.Time | Should -Be ($lines.Time | Sort-Object)
+        (Get-PgClusterLog PG02 -Source Postgres 3>$null | Group-Object Node, Source).Name | Should -Be 'pg02, Postgres'
+        (Get-ErrorOf { Get-PgClusterLog pg09 }).Exception.Message | Should -Match 'pg01, pg02, pg03'
+    }
+
+    It 'does not pass the test of its notifications while it has none' {
+        Test-PgNotification -WarningVariable said 3>$null | Should -BeFalse
+        "$said" | Should -Match 'has no \[\[notifications'
+    }
+
     It 'is sound when all is well' {
         Wait-Until { Test-PgCluster } 'every check to pass'
         $checks = Test-PgCluster -Detailed

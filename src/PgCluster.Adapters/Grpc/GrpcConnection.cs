@@ -1,6 +1,8 @@
+using System.Net.Security;
 using System.Net.Sockets;
 using Grpc.Core;
 using Grpc.Net.Client;
+using PgCluster.Adapters.Certificates;
 
 namespace PgCluster.Adapters.Grpc;
 
@@ -28,11 +30,16 @@ internal static class GrpcConnection
             throw new ArgumentException($"TLS is configured, but '{address}' is no https address.", nameof(address));
         }
 
-        var ssl = options.Tls is null ? null : GrpcCertificates.ForClient(options.Tls);
+        var ssl = options.Tls is null ? null : new Renewable<SslClientAuthenticationOptions>(options.Tls, files =>
+        {
+            var loaded = GrpcCertificates.ForClient(files);
+            (loaded.TargetHost, loaded.ApplicationProtocols) = (address.IdnHost, [SslApplicationProtocol.Http2]);
+            return loaded;
+        });
         var handler = new SocketsHttpHandler
         {
             // Left to itself the channel connects in its own way: it waits up to two minutes before it tries a peer again that was away, and fails every call meanwhile.
-            ConnectCallback = ConnectAsync,
+            ConnectCallback = (context, token) => ConnectAsync(context, ssl, token),
             UseProxy = false,
             UseCookies = false,
             AllowAutoRedirect = false,
@@ -46,11 +53,6 @@ internal static class GrpcConnection
             // gRPC servers hang up on clients that ping without a call.
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
         };
-        if (ssl is not null)
-        {
-            handler.SslOptions = ssl;
-        }
-
         return GrpcChannel.ForAddress(address, new GrpcChannelOptions
         {
             HttpHandler = handler,
@@ -83,16 +85,27 @@ internal static class GrpcConnection
         }
     }
 
-    private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
+    private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, Renewable<SslClientAuthenticationOptions>? ssl, CancellationToken cancellationToken)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        SslStream? secured = null;
         try
         {
             await socket.ConnectAsync(context.DnsEndPoint, cancellationToken).ConfigureAwait(false);
-            return new NetworkStream(socket, ownsSocket: true);
+            var stream = new NetworkStream(socket, ownsSocket: true);
+            if (ssl is null)
+            {
+                return stream;
+            }
+
+            // The handler would keep its first certificate for good; it makes no handshake on a stream that has had one.
+            secured = new SslStream(stream);
+            await secured.AuthenticateAsClientAsync(ssl.Current(), cancellationToken).ConfigureAwait(false);
+            return secured;
         }
         catch
         {
+            secured?.Dispose();
             socket.Dispose();
             throw;
         }

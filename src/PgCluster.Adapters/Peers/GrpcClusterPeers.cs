@@ -77,6 +77,9 @@ public sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) : 
         }
     }
 
+    internal GrpcDiagnostics DiagnosticsAt(HostPort address, string who, TimeSpan budget) =>
+        new(who, new Diagnostics.DiagnosticsClient(At(address.ToString()).Ours(who, Reason.AgentUnreachable)), budget, time);
+
     private CallInvoker Agent(string name)
     {
         var node = config.Nodes.FirstOrDefault(n => n.Name == name) ?? throw new PgClusterException(

@@ -11,6 +11,12 @@ internal static class SuperviseCommand
         var node = new Option<string>("--node") { Description = "Name of the node this machine is.", Required = true };
         return DaemonCommand.Create(
             new Command("supervise", "Runs the agent of one PostgreSQL node.") { node },
-            (parsed, loaded, rehearses, cancellationToken) => SuperviseHost.RunAsync(loaded, parsed.GetRequiredValue(node), rehearses, cancellationToken));
+            (parsed, loaded, rehearses, cancellationToken) =>
+            {
+                var name = parsed.GetRequiredValue(node);
+                return rehearses || loaded.Config.Notifications.Count == 0 ? SuperviseAsync() : NotifierHost.BesideAsync(loaded.Config, name, SuperviseAsync);
+
+                Task<int> SuperviseAsync() => SuperviseHost.RunAsync(loaded, name, rehearses, cancellationToken);
+            });
     }
 }

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
+using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Grpc;
 
 namespace PgCluster.Agent.Grpc;
@@ -76,12 +77,17 @@ public static class GrpcListener
 
     private static void Listen(KestrelServerOptions kestrel, IPAddress[] addresses, int port, GrpcTlsOptions? tls, HttpProtocols protocols, Func<IPEndPoint, Socket>? listener)
     {
-        SslServerAuthenticationOptions? ssl = tls is null ? null : GrpcCertificates.ForServer(tls);
-        if (ssl is not null && protocols == HttpProtocols.Http1)
+        var ssl = tls is null ? null : new Renewable<SslServerAuthenticationOptions>(tls, files =>
         {
-            // A client that offers both, as Prometheus and curl do, would speak HTTP/2 here.
-            ssl.ApplicationProtocols = [SslApplicationProtocol.Http11];
-        }
+            var options = GrpcCertificates.ForServer(files);
+            if (protocols == HttpProtocols.Http1)
+            {
+                // A client that offers both, as Prometheus and curl do, would speak HTTP/2 here.
+                options.ApplicationProtocols = [SslApplicationProtocol.Http11];
+            }
+
+            return options;
+        });
 
         // A free port is free on one address: two of them would be two ports.
         foreach (IPAddress address in port == 0 ? addresses[..1] : addresses)
@@ -104,7 +110,7 @@ public static class GrpcListener
                 listen.UseHttps(new TlsHandshakeCallbackOptions
                 {
                     HandshakeTimeout = HandshakeTimeout,
-                    OnConnection = _ => ValueTask.FromResult(ssl),
+                    OnConnection = _ => ValueTask.FromResult(ssl.Current()),
                 });
             }
         }

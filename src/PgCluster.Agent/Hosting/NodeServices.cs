@@ -41,6 +41,7 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
             .. node.Commands is PacemakerCommands pacemaker ? new[] { PacemakerAgent.BindService(new PacemakerAgentService(pacemaker)) } : [],
             PoolerKeeper.BindService(new PoolerKeeperService(parts.Poolers)),
             Failover.BindService(pgcm),
+            Diagnostics.BindService(new DiagnosticsService(config, self, time)),
         ]);
         new NodeEndpoints(node, parts.Poolers, Health, new HealthGauges(Health, Consensus, config), config.Name, self.Name, file).Map(_server.App);
         return _listening = Task.Run(() => Task.WhenAll(Listeners.Select(l => l.StartAsync())));

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.Peers;
 using PgCluster.Agent.Services;
@@ -14,6 +15,14 @@ internal static class ObserveHost
 {
     public static async Task<int> RunAsync(LoadedConfig loaded, string name, HostPort? http, bool rehearses, CancellationToken cancellationToken)
     {
+        // Without its certificate it would reach no agent, and vote against all of them.
+        if (CertificateFiles.Read(loaded.Config).FirstOrDefault(file => file.Problem.Length > 0) is { } unusable)
+        {
+            throw new PgClusterException(
+                Reason.InvalidConfiguration,
+                $"{unusable.Option} cannot be used: {unusable.Problem} Certificate and key have to belong together, and to the user {Environment.UserName}: chown them, and leave the key at mode 0600.");
+        }
+
         var time = TimeProvider.System;
         using var signals = new StopSignals(cancellationToken);
         using var logs = Daemon.CreateLogs();

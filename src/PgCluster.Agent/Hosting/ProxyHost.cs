@@ -80,7 +80,7 @@ internal static class ProxyHost
             time, logs.CreateLogger<PrimaryKeyStream>());
         if (kept.Length > 0)
         {
-            server.Serve(DaemonKeeper.BindService(new DaemonKeeperService(handoff)), PoolerKeeper.BindService(new PoolerKeeperService(kept)));
+            server.Serve(DaemonKeeper.BindService(new DaemonKeeperService(handoff)), PoolerKeeper.BindService(new PoolerKeeperService(kept)), Diagnostics.BindService(new DiagnosticsService(config, null, time)));
         }
 
         await server.StartAsync().ConfigureAwait(false);

@@ -21,4 +21,13 @@ internal static class NamePattern
             !WildcardPattern.ContainsWildcardCharacters(name) && !items.Any(item => patterns[i].IsMatch(nameOf(item))));
         return ([.. items.Where(item => patterns.Any(p => p.IsMatch(nameOf(item))))], [.. missing.Distinct(StringComparer.OrdinalIgnoreCase)]);
     }
+
+    /// <summary>The same where a name that matches nothing ends the command; <paramref name="what"/> says what the items are.</summary>
+    public static List<T> Require<T>(IReadOnlyList<T> items, string[]? names, Func<T, string> nameOf, string what, Reason reason)
+    {
+        var (found, missing) = Select(items, names, nameOf);
+        return missing is [var name, ..]
+            ? throw new PgClusterException(reason, $"No {what} is named '{name}'; there are {string.Join(", ", items.Select(nameOf).DefaultIfEmpty("none"))}.") { Target = name }
+            : found;
+    }
 }

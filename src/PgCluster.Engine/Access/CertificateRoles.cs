@@ -26,14 +26,14 @@ public static class CertificateRoles
 
     private static readonly FrozenSet<string> _forReaders = FrozenSet.Create(
         StringComparer.Ordinal, NodeAgent + "GetStatus", PoolerKeeper + "GetPooler", DaemonKeeper + "ListDaemons", "grpc.health.v1.Health/Check", "grpc.health.v1.Health/Watch",
-        "failover.Failover/health_check");
+        "failover.Failover/health_check", "pgcluster.v1.Diagnostics/GetCertificates");
 
     private static readonly FrozenSet<string> _forMembers = FrozenSet.Create(StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch");
 
     // They look at what readers may not see, and leave all as it is.
     private static readonly FrozenSet<string> _looks = FrozenSet.Create(
         StringComparer.Ordinal, NodeAgent + "GetOpenTransactions", NodeAgent + "GetUnloggedTables", NodeAgent + "GetSessions", NodeAgent + "InspectRejoin", NodeAgent + "Survey", NodeAgent + "WaitForReplay",
-        PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove");
+        PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove", "pgcluster.v1.Diagnostics/GetLog");
 
     /// <summary>Whether certificates have different roles: without <c>tls.operators</c> each commands the cluster.</summary>
     public static bool AreApart(ClusterConfig config)

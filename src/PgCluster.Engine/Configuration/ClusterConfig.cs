@@ -27,6 +27,9 @@ public sealed record ClusterConfig
     /// <summary>The PgBouncers, in the order of the file.</summary>
     public ConfigList<PoolerConfig> Poolers { get; init; } = [];
 
+    /// <summary>Who is told what happens.</summary>
+    public ConfigList<NotificationConfig> Notifications { get; init; } = [];
+
     /// <summary>How an agent watches its server.</summary>
     public AgentConfig Agent { get; init; } = new();
 

@@ -21,6 +21,8 @@ public static class ConfigRules
             .. AllOrNone(("etcd.user", etcd.User), ("etcd.password_file", etcd.PasswordFile)),
             .. NodesApart(config),
             .. Unique("poolers", config.Poolers.Select(pooler => pooler.Name)),
+            .. Unique("notifications", config.Notifications.Select(receiver => receiver.Name)),
+            .. config.Notifications.SelectMany((receiver, i) => receiver.Check($"notifications[{i}]")),
             .. PgcmAddresses(config),
             .. KnownNodes(config),
             .. SynchronousStandbys(config),

@@ -270,6 +270,7 @@ public static class ConfigSchema
             { "template_file", RequiredPath, p => p.TemplateFile, (p, v) => p with { TemplateFile = v },
                 "What that file is rendered from." },
         },
+        NotificationConfig.Section(),
     ];
 
     /// <summary>Every option, in the order they are rendered.</summary>

@@ -18,6 +18,9 @@ public sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Time
     private readonly VoteLedger _votes = new(time);
     private readonly long _began = time.GetTimestamp();
 
+    /// <summary>True to go through what happened during a silence, and not straight to how things stand: each event has the same revision for everybody then, up to a gap.</summary>
+    public bool SkipsNothing { get; init; }
+
     /// <summary>How the cluster stands, then everything that happens, until cancelled. Read it once.</summary>
     /// <exception cref="PgClusterException">The store does not answer at the beginning.</exception>
     public async IAsyncEnumerable<ClusterEvent> ReadAsync([EnumeratorCancellation] CancellationToken cancellationToken)
@@ -77,7 +80,7 @@ public sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Time
                 {
                     stale = false;
                     _votes.Replace(Health(again));
-                    foreach (var one in _translator.Resume(again, time.GetUtcNow()))
+                    foreach (var one in SkipsNothing ? [] : _translator.Resume(again, time.GetUtcNow()))
                     {
                         yield return one;
                     }

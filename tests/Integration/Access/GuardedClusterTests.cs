@@ -87,6 +87,29 @@ public sealed class GuardedClusterTests(GuardedLab lab) : IClassFixture<GuardedL
     }
 
     [Fact]
+    public async Task A_password_among_the_arguments_is_warned_of_and_a_password_file_does_in_its_place()
+    {
+        var server = $"127.0.0.1:{lab.PortOf(await lab.PrimaryAsync())}";
+        var password = File.ReadLines(lab.Config.Postgres.PasswordFile).Select(line => line.Split(':')).Single(fields => fields[3] == "postgres")[4];
+
+        var among = await DefineAsync("postgres:" + password, "/dev/null");
+        var byFile = await DefineAsync("postgres", lab.Config.Postgres.PasswordFile);
+        var without = await DefineAsync("postgres", "/dev/null");
+
+        Assert.Contains("can read a password among the arguments", among.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain(password, among.Output + among.Error, StringComparison.Ordinal);
+        Assert.Equal((0, ""), (byFile.ExitCode, byFile.Error));
+        Assert.NotEqual(0, without.ExitCode);
+
+        Task<ProgramResult> DefineAsync(string login, string file) => ProgramRunner.RunAsync(
+            new(TestAgent.Path, ["switchover", "define", "--source", $"postgresql://{login}@{server}/app", "--target", $"postgresql://{login}@{server}/postgres"])
+            {
+                Environment = new Dictionary<string, string?> { ["PGPASSFILE"] = file, ["PGPASSWORD"] = null },
+            },
+            Poll.Budget, TimeProvider.System, Token);
+    }
+
+    [Fact]
     public async Task The_etcd_of_such_a_playground_wants_its_certificate()
     {
         var etcd = lab.Config.Etcd;

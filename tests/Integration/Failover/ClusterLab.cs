@@ -117,7 +117,7 @@ public class ClusterLab : IAsyncLifetime
     {
         var command = _commands[name] with
         {
-            Environment = _commands[name].Environment.Concat(environment ?? new Dictionary<string, string?>()).ToDictionary(),
+            Environment = (environment ?? new Dictionary<string, string?>()).UnionBy(_commands[name].Environment, variable => variable.Key).ToDictionary(),
             FileName = program ?? _commands[name].FileName,
             WorkingDirectory = directory ?? _commands[name].WorkingDirectory,
         };

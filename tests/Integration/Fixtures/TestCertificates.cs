@@ -1,7 +1,7 @@
 using System.Net;
+using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Adapters.Process;
-using PgCluster.Playground;
 
 namespace PgCluster.Tests.Integration.Fixtures;
 

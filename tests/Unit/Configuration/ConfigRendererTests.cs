@@ -85,8 +85,10 @@ public sealed class ConfigRendererTests
         var text = ConfigRenderer.Render(Unusual, comments: true);
         var rendered = ConfigTexts.Load(text);
 
-        var later = ConfigSchema.Options.Where(option => rendered.Origins[option.IsInArray ? $"{option.Section}[1].{option.Name}" : option.Path].Source != ConfigSource.File).ToList();
-        Assert.Equal(OfFirstRelease, ConfigSchema.Options.Count - later.Count);
+        Assert.DoesNotContain("notifications", text, StringComparison.Ordinal);
+        var options = ConfigSchema.Options.Where(option => option.Section != "notifications").ToList();
+        var later = options.Where(option => rendered.Origins[option.IsInArray ? $"{option.Section}[1].{option.Name}" : option.Path].Source != ConfigSource.File).ToList();
+        Assert.Equal(OfFirstRelease, options.Count - later.Count);
         Assert.All(later, option => Assert.Contains($"\n# {option.Name} = {option.DefaultText}\n", text, StringComparison.Ordinal));
     }
 

@@ -104,6 +104,20 @@ public sealed class EveryOptionIsReadTests
         ["nodes.failure_domain"] = ("\"rack 1\"", ""),
         ["nodes.weight"] = ("-5", ""),
         ["nodes.no_failover"] = ("true", ""),
+        ["notifications.name"] = ("\"chat\"", ""),
+        ["notifications.type"] = ("\"slack\"", ""),
+        ["notifications.events"] = ("[\"PoolerPaused\"]", ""),
+        ["notifications.nodes"] = ("[\"pg01\"]", ""),
+        ["notifications.only_problems"] = ("true", ""),
+        ["notifications.timeout"] = ("\"3s\"", ""),
+        ["notifications.url_file"] = ("\"/other\"", ""),
+        ["notifications.command"] = ("[\"/bin/page\"]", ""),
+        ["notifications.server"] = ("\"mail:587\"", ""),
+        ["notifications.starttls"] = ("false", ""),
+        ["notifications.to"] = ("[\"b@example.org\"]", ""),
+        ["notifications.user"] = ("\"u\"", ""),
+        ["notifications.password_file"] = ("\"/secret\"", ""),
+        ["notifications.from"] = ("\"a@example.org\"", ""),
         ["poolers.name"] = ("\"pool9\"", ""),
         ["poolers.host"] = ("\"pool9.example.com\"", ""),
         ["poolers.port"] = ("6433", ""),
@@ -121,6 +135,7 @@ public sealed class EveryOptionIsReadTests
     static readonly Dictionary<string, (string Key, string Value)[]> RequiredKeys = new()
     {
         ["nodes"] = [("name", "\"n\""), ("host", "\"h\""), ("agent", "\"h:1\""), ("http", "\"h:2\"")],
+        ["notifications"] = [("name", "\"n\""), ("url_file", "\"/url\"")],
         ["poolers"] = [("name", "\"p\""), ("host", "\"h\""), ("keeper", "\"h:3\"")],
     };
 
@@ -182,7 +197,7 @@ public sealed class EveryOptionIsReadTests
     [Fact]
     public void Every_property_of_the_configuration_is_an_option()
     {
-        var config = ConfigTexts.Load(ConfigTexts.ThreeNodes).Config;
+        var config = ConfigTexts.Load(ConfigTexts.ThreeNodes).Config with { Notifications = [new() { Name = "n" }] };
         var properties = Leaves(config).Keys.Where(name => !name.Contains("[1]", StringComparison.Ordinal)).Order();
 
         Assert.Equal(ConfigSchema.Options.Select(option => PropertyPath(option.Path)).Order(), properties);
@@ -261,7 +276,7 @@ public sealed class EveryOptionIsReadTests
         return section switch
         {
             "cluster" => property,
-            "nodes" or "poolers" => $"{Capitalised(section)}[0].{property}",
+            "nodes" or "poolers" or "notifications" => $"{Capitalised(section)}[0].{property}",
             _ => $"{Capitalised(section)}.{property}",
         };
     }
@@ -278,6 +293,7 @@ public sealed class EveryOptionIsReadTests
             {
                 ConfigList<NodeConfig> nodes => nodes.SelectMany((node, i) => Leaves(node, $"{prefix}Nodes[{i}].")),
                 ConfigList<PoolerConfig> poolers => poolers.SelectMany((pooler, i) => Leaves(pooler, $"{prefix}Poolers[{i}].")),
+                ConfigList<NotificationConfig> receivers => receivers.SelectMany((receiver, i) => Leaves(receiver, $"{prefix}Notifications[{i}].")),
                 not null when value.GetType().Name.EndsWith("Config", StringComparison.Ordinal) => Leaves(value, $"{prefix}{property.Name}."),
                 _ => [new(prefix + property.Name, value)],
             };

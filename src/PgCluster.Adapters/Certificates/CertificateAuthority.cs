@@ -1,0 +1,94 @@
+using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+
+namespace PgCluster.Adapters.Certificates;
+
+/// <summary>Signs certificates with <paramref name="authority"/>, which has its key.</summary>
+internal sealed class CertificateAuthority(TimeProvider time, X509Certificate2 authority) : IDisposable
+{
+    private const string ForServers = "1.3.6.1.5.5.7.3.1";
+    private const string ForClients = "1.3.6.1.5.5.7.3.2";
+    private static readonly TimeSpan Lifetime = TimeSpan.FromDays(3650);
+
+    /// <summary>Makes a new one.</summary>
+    internal CertificateAuthority(TimeProvider time, string name)
+        : this(time, SelfSigned(name, time.GetUtcNow()))
+    {
+    }
+
+    /// <summary>Its own certificate, as PEM.</summary>
+    internal string Certificate => authority.ExportCertificatePem() + "\n";
+
+    /// <summary>The key of a new one, as PEM.</summary>
+    internal string ExportKey()
+    {
+        using var key = authority.GetECDsaPrivateKey()!;
+        return key.ExportPkcs8PrivateKeyPem() + "\n";
+    }
+
+    /// <summary>A certificate for this machine and for more addresses, and its key, as PEM.</summary>
+    internal (string Certificate, string Key) Issue(string name, IReadOnlyList<IPAddress> hosts) => Issue(name, ["localhost", "127.0.0.1", .. hosts.Select(host => host.ToString())], Lifetime);
+
+    /// <summary>A certificate and its key, as PEM. Without hosts it is a client's only. It ends with the authority at the latest.</summary>
+    internal (string Certificate, string Key) Issue(string name, IReadOnlyList<string> hosts, TimeSpan lifetime)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var request = Request(name, key, isAuthority: false);
+        request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(hosts.Count > 0 ? [new Oid(ForServers), new Oid(ForClients)] : [new Oid(ForClients)], false));
+        if (authority.Extensions.OfType<X509SubjectKeyIdentifierExtension>().FirstOrDefault() is { } identifier)
+        {
+            request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromSubjectKeyIdentifier(identifier));
+        }
+
+        if (hosts.Count > 0)
+        {
+            request.CertificateExtensions.Add(AlternativeNames(hosts));
+        }
+
+        using var rsa = authority.GetRSAPrivateKey();
+        using var curve = authority.GetECDsaPrivateKey();
+        var signer = rsa is null ? X509SignatureGenerator.CreateForECDsa(curve!) : X509SignatureGenerator.CreateForRSA(rsa, RSASignaturePadding.Pkcs1);
+        var now = time.GetUtcNow();
+        using var certificate = request.Create(
+            authority.SubjectName, signer, now.AddHours(-1), now + lifetime < authority.NotAfter ? now + lifetime : authority.NotAfter, RandomNumberGenerator.GetBytes(16));
+        return (certificate.ExportCertificatePem() + "\n", key.ExportPkcs8PrivateKeyPem() + "\n");
+    }
+
+    public void Dispose() => authority.Dispose();
+
+    private static X509Certificate2 SelfSigned(string name, DateTimeOffset now)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        return Request(name, key, isAuthority: true).CreateSelfSigned(now.AddHours(-1), now + Lifetime);
+    }
+
+    private static CertificateRequest Request(string name, ECDsa key, bool isAuthority)
+    {
+        var subject = new X500DistinguishedNameBuilder();
+        subject.AddCommonName(name);
+        var request = new CertificateRequest(subject.Build(), key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(isAuthority, false, 0, true));
+        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature | (isAuthority ? X509KeyUsageFlags.KeyCertSign : 0), true));
+        request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, false));
+        return request;
+    }
+
+    private static X509Extension AlternativeNames(IEnumerable<string> hosts)
+    {
+        var names = new SubjectAlternativeNameBuilder();
+        foreach (var host in hosts)
+        {
+            if (IPAddress.TryParse(host, out var address))
+            {
+                names.AddIpAddress(address);
+            }
+            else
+            {
+                names.AddDnsName(host);
+            }
+        }
+
+        return names.Build();
+    }
+}

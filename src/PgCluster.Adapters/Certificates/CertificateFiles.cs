@@ -1,0 +1,54 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Configuration;
+
+namespace PgCluster.Adapters.Certificates;
+
+/// <summary>Reads when the certificates of a configuration end on this machine.</summary>
+internal static class CertificateFiles
+{
+    public static IEnumerable<CertificateExpiry> Read(ClusterConfig config) =>
+        [.. Read("tls", config.Tls.CaFile, config.Tls.CertFile, config.Tls.KeyFile), .. Read("etcd", config.Etcd.CaFile, config.Etcd.CertFile, config.Etcd.KeyFile)];
+
+    private static IEnumerable<CertificateExpiry> Read(string section, string caFile, string certFile, string keyFile)
+    {
+        string? issuer = null;
+        if (certFile.Length > 0)
+        {
+            yield return Read(section + ".cert_file", certFile, chain =>
+            {
+                using var withKey = X509Certificate2.CreateFromPemFile(certFile, keyFile);
+                issuer = chain[^1].Issuer;
+                return chain.Min(c => c.NotAfter);
+            });
+        }
+
+        if (caFile.Length > 0)
+        {
+            // While a CA is replaced the file has two: the one that signed counts.
+            yield return Read(section + ".ca_file", caFile, all => all.OrderBy(c => c.Subject == issuer).ThenBy(c => c.NotAfter).Last().NotAfter);
+        }
+    }
+
+    private static CertificateExpiry Read(string option, string file, Func<X509Certificate2Collection, DateTime> end)
+    {
+        var all = new X509Certificate2Collection();
+        try
+        {
+            all.ImportFromPemFile(file);
+            return all.Count > 0 ? new(option, end(all), "") : new(option, DateTimeOffset.UnixEpoch, $"{file} holds no PEM certificate");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
+        {
+            return new(option, DateTimeOffset.UnixEpoch, e.Message);
+        }
+        finally
+        {
+            foreach (var certificate in all)
+            {
+                certificate.Dispose();
+            }
+        }
+    }
+}

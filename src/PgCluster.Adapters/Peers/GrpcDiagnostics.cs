@@ -1,0 +1,42 @@
+using Grpc.Core;
+using PgCluster.Adapters.Grpc;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Access;
+using PgCluster.Protos.V1;
+
+namespace PgCluster.Adapters.Peers;
+
+/// <summary>Certificates, logs and receivers of one machine, over gRPC.</summary>
+internal sealed class GrpcDiagnostics(string who, Diagnostics.DiagnosticsClient client, TimeSpan budget, TimeProvider time)
+{
+    public async Task<IEnumerable<CertificateExpiry>> GetCertificatesAsync(CancellationToken cancellationToken) =>
+        (await AskAsync(call => client.GetCertificatesAsync(new(), call), cancellationToken).ConfigureAwait(false))
+        .Files.Select(f => new CertificateExpiry(f.Option, DateTimeOffset.FromUnixTimeMilliseconds(f.ExpiresUnixMs), f.Problem));
+
+    public async Task<(IEnumerable<LogLine> Lines, IEnumerable<string> Notes)> GetLogAsync(LogSource source, DateTimeOffset since, DateTimeOffset until, CancellationToken cancellationToken)
+    {
+        var request = new GetLogRequest { SinceUnixMs = since.ToUnixTimeMilliseconds(), UntilUnixMs = until.ToUnixTimeMilliseconds(), OfPostgres = source == LogSource.Postgres };
+        var answer = await AskAsync(call => client.GetLogAsync(request, call), cancellationToken).ConfigureAwait(false);
+        return (answer.Lines.Select(line => new LogLine(DateTimeOffset.FromUnixTimeMilliseconds(line.UnixMs), line.Level, line.Message)), answer.Notes);
+    }
+
+    /// <summary>Why the receiver did not take the message; null when it did.</summary>
+    public async Task<string?> TestNotificationAsync(string receiver, CancellationToken cancellationToken) =>
+        (await AskAsync(call => client.TestNotificationAsync(new() { Name = receiver }, call), cancellationToken).ConfigureAwait(false)).Error is { Length: > 0 } error ? error : null;
+
+    private async Task<T> AskAsync<T>(Func<CallOptions, AsyncUnaryCall<T>> call, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await GrpcConnection.WithinAsync(budget, time, call, null, cancellationToken).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new PgClusterException(Reason.AgentUnreachable, $"{who} does not answer within {DurationText.Format(budget)}", e);
+        }
+        catch (PgClusterException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
+        {
+            throw new PgClusterException(Reason.NotSupportedHere, $"{who} is too old for this; install this version there, then Update-PgDaemon", e);
+        }
+    }
+}

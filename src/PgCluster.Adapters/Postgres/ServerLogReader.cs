@@ -1,0 +1,130 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Postgres;
+
+internal sealed record LogLine(DateTimeOffset Time, string Level, string Message);
+
+/// <summary>Reads what PostgreSQL logged, for a caller on another machine: the first line of each message, without statements, details and values.</summary>
+/// <param name="zone">For times whose zone has a name, such as CET.</param>
+internal sealed partial class ServerLogReader(TimeZoneInfo zone)
+{
+    public const int MostLines = 2000;
+    private const int MostBytes = 16 << 20;
+    private const int Longest = 400;
+
+    /// <summary>What the caller should know about the lines that were read.</summary>
+    public HashSet<string> Notes { get; } = [];
+
+    /// <summary>A message up to where a secret could begin.</summary>
+    public static string WithoutSecrets(string message) => Before(Secret(), message);
+
+    /// <summary>The newest lines of that time in the server's output, and in the file that its logging collector writes now.</summary>
+    public IEnumerable<LogLine> Read(string logFile, string dataDirectory, DateTimeOffset since, DateTimeOffset until)
+    {
+        const string Plain = "stderr ";
+        var collected = SecretFile.ReadLinesOrNone(Path.Combine(dataDirectory, "current_logfiles")).Where(line => line.StartsWith(Plain, StringComparison.Ordinal));
+        var lines = new Queue<LogLine>();
+        foreach (var file in collected.Select(line => Path.Combine(dataDirectory, line[Plain.Length..])).Prepend(logFile))
+        {
+            try
+            {
+                // The server's user chose that path, and is not to have root read for it.
+                using var rights = FileRights.Of(file == logFile ? null : OsAccount.ToActAs(dataDirectory));
+                foreach (var line in Read(file, since).Where(line => line.Time >= since && line.Time <= until))
+                {
+                    lines.Enqueue(line);
+                    if (lines.Count > MostLines)
+                    {
+                        lines.Dequeue();
+                        Notes.Add($"only PostgreSQL's newest {MostLines} lines are shown; ask for a shorter time");
+                    }
+                }
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException or NotSupportedException)
+            {
+                Notes.Add($"PostgreSQL's log cannot be read ({e.Message}); nodes.log_file says where it is");
+            }
+        }
+
+        return lines;
+    }
+
+    /// <summary>Null for a line that is left out.</summary>
+    public LogLine? Parse(string text)
+    {
+        var parts = Stamped().Match(text).Groups;
+        var (level, message, named) = (parts["level"].Value, parts["message"].Value, parts["zone"].Value);
+        if (level is not ("LOG" or "WARNING" or "ERROR" or "FATAL" or "PANIC") || Statement().IsMatch(message)
+            || !DateTime.TryParse(parts["time"].ValueSpan, CultureInfo.InvariantCulture, out var local))
+        {
+            return null;
+        }
+
+        var offset = named is "UTC" or "GMT" ? TimeSpan.Zero : zone.GetUtcOffset(local);
+        if (TimeSpan.TryParseExact(named[1..], ["hh", "hhmm"], CultureInfo.InvariantCulture, out var written))
+        {
+            offset = named[0] == '-' ? -written : written;
+        }
+        else if (named is not ("UTC" or "GMT") && named != zone.StandardName && named != zone.DaylightName)
+        {
+            Notes.Add($"PostgreSQL's times are taken for those of the host's zone, {zone.Id}; log_timezone = 'UTC' leaves no doubt");
+        }
+
+        // Errors quote users' data; the server's own messages quote names of files, roles and slots.
+        return new(new DateTimeOffset(local - offset, TimeSpan.Zero), level, WithoutSecrets(Before(level is "ERROR" or "WARNING" ? Quote() : Literal(), message)));
+    }
+
+    private IEnumerable<LogLine> Read(string file, DateTimeOffset since)
+    {
+        using var stream = new FileStream(file, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+        using var reader = new StreamReader(stream);
+        var length = stream.Length;
+        if (length > MostBytes)
+        {
+            stream.Position = length - MostBytes;
+            reader.ReadLine();
+        }
+
+        DateTimeOffset? first = null;
+
+        // A server may write faster than this reads.
+        while (stream.Position < length + MostBytes && reader.ReadLine() is { } text)
+        {
+            if (Parse(text) is { } line)
+            {
+                first ??= line.Time;
+                yield return line;
+            }
+        }
+
+        if (first > since)
+        {
+            Notes.Add($"{(length > MostBytes ? $"what is read of {file}, its last {MostBytes >> 20} MiB," : file)} begins at {first:u}");
+        }
+        else if (first is null && length > 0)
+        {
+            Notes.Add($"{file} has no line to show; log_line_prefix has to begin with %m or %t, and lc_messages be English");
+        }
+    }
+
+    private static string Before(Regex mark, string text) =>
+        Math.Min(mark.Match(text) is { Success: true } found ? found.Index : text.Length, Longest) is var end && end < text.Length ? text[..end].TrimEnd() + " [...]" : text;
+
+    [GeneratedRegex(@"^(?<time>2[0-9]{3}-[0-9-]{5} [0-9:.]{8,12}) (?<zone>[A-Za-z]{2,6}|[+-][0-9]{2,4})\b.{0,500}?\b(?<level>[A-Z][A-Z0-9]{2,15}):  (?:[0-9A-Z]{5}: )?(?<message>.*)")]
+    private static partial Regex Stamped();
+
+    [GeneratedRegex("^(statement:|duration:|execute |AUDIT:)")]
+    private static partial Regex Statement();
+
+    [GeneratedRegex("[\"']")]
+    private static partial Regex Quote();
+
+    [GeneratedRegex("""'|\$\w*\$|(?<=(conninfo|command|\.\w+)" changed to )|(?<=near |command )"|(?<=connection string syntax:)""")]
+    private static partial Regex Literal();
+
+    // The agent quotes the server's log as it is when a start fails.
+    [GeneratedRegex(@"[\r\n]|(?<=log says:)|(?<=password|secret|token)\s*[=']|(?<=://)[^/\s]*@", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex Secret();
+}

@@ -1,0 +1,32 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using PgCluster.Adapters.Etcd;
+using PgCluster.Adapters.Notifications;
+using PgCluster.Client;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Notifications;
+
+namespace PgCluster.Agent.Hosting;
+
+/// <summary>Runs the notifier for as long as the agent lives, also while that begins anew with other nodes. It has a connection to etcd of its own, apart from the leader's lease.</summary>
+internal static class NotifierHost
+{
+    public static async Task<int> BesideAsync(ClusterConfig config, string node, Func<Task<int>> agent)
+    {
+        var time = TimeProvider.System;
+        using var logs = Daemon.CreateLogs();
+        var store = new EtcdStore(StoreOptions.From(config), time, NullLogger<EtcdStore>.Instance);
+        await using var _ = store.ConfigureAwait(false);
+        using var stop = new CancellationTokenSource();
+        var telling = new Notifier(node, config, store, new NotificationSender(time), time, logs.CreateLogger<Notifier>()).RunAsync(stop.Token);
+        try
+        {
+            return await agent().ConfigureAwait(false);
+        }
+        finally
+        {
+            await stop.CancelAsync().ConfigureAwait(false);
+            await telling.ConfigureAwait(false);
+        }
+    }
+}

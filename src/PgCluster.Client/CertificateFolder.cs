@@ -1,0 +1,171 @@
+using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using PgCluster.Adapters.Certificates;
+using PgCluster.Adapters.Grpc;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Configuration;
+
+namespace PgCluster.Client;
+
+/// <summary>Somebody who is to have a certificate.</summary>
+/// <param name="Name">Its common name, and the name of its folder.</param>
+/// <param name="Role">What the configuration lets it do.</param>
+/// <param name="Hosts">Where it serves.</param>
+public sealed record CertificateHolder(string Name, string Role, IReadOnlyList<string> Hosts);
+
+/// <summary>A folder with a cluster's CA, and below it one for each host or person.</summary>
+public sealed class CertificateFolder(string configFile, string path, TimeProvider time)
+{
+    private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+    private const UnixFileMode Public = Private | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
+
+    private readonly ClusterConfig _config = ClusterConfiguration.Load(configFile, null).Config;
+    private readonly string _caFile = Path.Combine(path, "ca.pem");
+    private readonly string _caKeyFile = Path.Combine(path, "ca.key");
+
+    /// <summary>The hosts and operators of the configuration, and <paramref name="readers"/>: each a name, or name=host.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a name does not do, or a reader could do more than read.</exception>
+    public IReadOnlyList<CertificateHolder> Holders(IEnumerable<string> readers)
+    {
+        // The daemons of a machine read one file, so they share a certificate.
+        var hosts = _config.Nodes.Select(n => (n.Name, Hosts: new List<string> { n.Host, n.Agent.Host, n.Http.Host })).ToList();
+        foreach (var pooler in _config.Poolers)
+        {
+            if (hosts.Find(h => pooler.Node.Length > 0 ? h.Name == pooler.Node : h.Hosts.Contains(pooler.Keeper.Host)).Hosts is { } beside)
+            {
+                beside.AddRange(pooler.Host, pooler.Keeper.Host);
+            }
+            else
+            {
+                hosts.Add((pooler.Name, [pooler.Host, pooler.Keeper.Host]));
+            }
+        }
+
+        CertificateHolder[] all =
+        [
+            .. hosts.Select(h => Holder(h.Name, h.Hosts)),
+            .. _config.Tls.Operators.Except(hosts.Select(h => h.Name), StringComparer.OrdinalIgnoreCase).Select(name => Holder(name, [])),
+            .. readers.Select(Reader),
+        ];
+        return all.CountBy(h => h.Name, StringComparer.OrdinalIgnoreCase).FirstOrDefault(name => name.Value > 1).Key is { } twice
+            ? throw Refused($"two certificates would be named {twice}; give each host and reader a name of its own", twice)
+            : all;
+    }
+
+    /// <summary>Writes what is missing, with a new CA where there is none. With <paramref name="renew"/> certificates are replaced; the CA never is.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: what is in the folder cannot be used.</exception>
+    /// <exception cref="IOException">A file cannot be written.</exception>
+    public IReadOnlyList<ClusterCertificate> Issue(IReadOnlyList<CertificateHolder> holders, TimeSpan lifetime, bool renew)
+    {
+        var kept = holders.Where(h => !renew && File.Exists(FileOf(h, "host.pem"))).ToDictionary(h => h, h => Describe(h, isNew: false));
+        using var authority = OpenAuthority();
+        foreach (var holder in holders.Except(kept.Keys))
+        {
+            var (certificate, key) = authority.Issue(holder.Name, holder.Hosts, lifetime);
+            Write(FileOf(holder, "ca.pem"), File.ReadAllText(_caFile), Public);
+            Write(FileOf(holder, "host.key"), key, Private);
+            Write(FileOf(holder, "host.pem"), certificate, Public);
+        }
+
+        return [.. holders.Select(h => kept.GetValueOrDefault(h) ?? Describe(h, isNew: true))];
+    }
+
+    private CertificateHolder Holder(string name, IEnumerable<string> hosts)
+    {
+        string[] named = [.. hosts.Select(h => IPAddress.TryParse(h, out var address) ? address.ToString() : h).Except(["0.0.0.0", "::"], StringComparer.OrdinalIgnoreCase)];
+        return name is { Length: > 0 and <= 64 } and not ("ca.pem" or "ca.key") && char.IsLetterOrDigit(name[0]) && name.All(c => char.IsLetterOrDigit(c) || c is '.' or '-' or '_' or '@' or ' ')
+            ? new(name, CertificateRoles.Of(_config, [name, .. named]).ToString(), named)
+            : throw Refused($"'{name}' cannot name a certificate and its folder; expected up to 64 letters, digits, spaces and . - _ @, beginning with a letter or digit", name);
+    }
+
+    private CertificateHolder Reader(string text)
+    {
+        var parts = text.Split('=', 2);
+        var reader = parts[1..].All(HostPort.IsHost) ? Holder(parts[0], parts[1..]) : throw Refused($"'{text}' is no reader; expected a name, or name=host", text);
+        return reader.Role == nameof(CallerRole.Reader) ? reader : throw Refused(
+            $"the certificate of reader '{text}' would command the cluster; "
+            + (CertificateRoles.AreApart(_config) ? "take a name and a host that no node, pooler or operator has" : "name the operators in tls.operators first"), text);
+    }
+
+    private CertificateAuthority OpenAuthority()
+    {
+        if (!File.Exists(_caFile) && !File.Exists(_caKeyFile))
+        {
+            if (Directory.Exists(path) && Directory.EnumerateDirectories(path).Any(below => File.Exists(Path.Combine(below, "host.pem"))))
+            {
+                throw Refused($"{path} has certificates and no CA; put ca.pem and ca.key back, or take an empty folder for a new CA", path);
+            }
+
+            // A name of its own tells it from the one that it replaces.
+            using var made = new CertificateAuthority(time, $"PgCluster {_config.Name[..Math.Min(_config.Name.Length, 40)]} {RandomNumberGenerator.GetHexString(8)}");
+            Write(_caKeyFile, made.ExportKey(), Private, replace: false);
+            Write(_caFile, made.Certificate, Public, replace: false);
+        }
+
+        var authority = Load(_caFile, _caKeyFile, "put the CA's files back, or take an empty folder for a new CA");
+        if (authority.NotAfter > time.GetUtcNow() && authority.Extensions.OfType<X509BasicConstraintsExtension>().Any(e => e.CertificateAuthority))
+        {
+            return new(time, authority);
+        }
+
+        authority.Dispose();
+        throw Refused($"{_caFile} has ended, or is no CA; take an empty folder for a new one", _caFile);
+    }
+
+    private ClusterCertificate Describe(CertificateHolder holder, bool isNew)
+    {
+        var (file, remedy) = (FileOf(holder, "host.pem"), $"renew it with -Name '{holder.Name}' -Force");
+        using var certificate = Load(file, FileOf(holder, "host.key"), remedy);
+        return holder.Hosts.Except(CertificateNames.Of(certificate), StringComparer.OrdinalIgnoreCase).FirstOrDefault() is { } missing
+            ? throw Refused($"{file} is not good for {missing}; {remedy}", file)
+            : new(holder.Name, holder.Role, holder.Hosts, Path.Combine(path, holder.Name), certificate.NotAfter, isNew);
+    }
+
+    private string FileOf(CertificateHolder holder, string name) => Path.Combine(path, holder.Name, name);
+
+    private static X509Certificate2 Load(string file, string keyFile, string remedy)
+    {
+        try
+        {
+            return X509Certificate2.CreateFromPemFile(file, keyFile);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
+        {
+            throw Refused($"{file} cannot be used with {keyFile} ({e.Message}); {remedy}", file);
+        }
+    }
+
+    private static void Write(string file, string text, UnixFileMode mode, bool replace = true)
+    {
+        var (folder, beside) = (Path.GetDirectoryName(file)!, $"{file}.{Guid.NewGuid():n}");
+        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
+        if (OperatingSystem.IsWindows())
+        {
+            Directory.CreateDirectory(folder);
+        }
+        else
+        {
+            Directory.CreateDirectory(folder, Private | UnixFileMode.UserExecute);
+            options.UnixCreateMode = mode;
+        }
+
+        try
+        {
+            using (var stream = new FileStream(beside, options))
+            {
+                stream.Write(Encoding.UTF8.GetBytes(text));
+                stream.Flush(flushToDisk: true);
+            }
+
+            File.Move(beside, file, replace);
+        }
+        finally
+        {
+            File.Delete(beside);
+        }
+    }
+
+    private static PgClusterException Refused(string message, string target) => new(Reason.InvalidArgument, message) { Target = target };
+}

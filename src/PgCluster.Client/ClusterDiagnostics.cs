@@ -1,0 +1,94 @@
+using PgCluster.Adapters.Certificates;
+using PgCluster.Adapters.Peers;
+using PgCluster.Engine.Access;
+using PgCluster.Engine.Configuration;
+
+namespace PgCluster.Client;
+
+/// <summary>The logs of several nodes.</summary>
+/// <param name="Entries">In order of time.</param>
+/// <param name="Notes">What is missing in them, and why.</param>
+/// <param name="Failures">One for each node that gave no answer.</param>
+public sealed record ClusterLog(IReadOnlyList<ClusterLogEntry> Entries, IReadOnlyList<string> Notes, IReadOnlyList<PgClusterException> Failures);
+
+/// <summary>Asks all machines of a cluster at once for what only they can say.</summary>
+public sealed class ClusterDiagnostics
+{
+    private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);
+
+    private readonly ClusterConfig _config;
+    private readonly GrpcClusterPeers _peers;
+    private readonly TimeProvider _time;
+
+    internal ClusterDiagnostics(ClusterConfig config, GrpcClusterPeers peers, TimeProvider time) => (_config, _peers, _time) = (config, peers, time);
+
+    /// <summary>The names of the nodes.</summary>
+    public IReadOnlyList<string> Nodes => [.. _config.Nodes.Select(n => n.Name)];
+
+    /// <summary>The names in <c>[[notifications]]</c>.</summary>
+    public IReadOnlyList<string> Receivers => [.. _config.Notifications.Select(n => n.Name)];
+
+    /// <summary>What some of <see cref="Nodes"/> logged in a span of time.</summary>
+    public async Task<ClusterLog> GetLogAsync(IEnumerable<string> nodes, IReadOnlyList<LogSource> sources, DateTimeOffset since, DateTimeOffset until, CancellationToken cancellationToken)
+    {
+        var logs = await Task.WhenAll(nodes.SelectMany(_ => sources.Distinct(), ReadAsync)).ConfigureAwait(false);
+        return new([.. logs.SelectMany(l => l.Entries).OrderBy(e => e.Time)], [.. logs.SelectMany(l => l.Notes)], [.. logs.SelectMany(l => l.Failures).DistinctBy(e => e.Target)]);
+
+        async Task<ClusterLog> ReadAsync(string node, LogSource source)
+        {
+            try
+            {
+                var (lines, notes) = await Agent(node, Budget).GetLogAsync(source, since, until, cancellationToken).ConfigureAwait(false);
+                return new([.. lines.Select(l => new ClusterLogEntry(_config.Name, node, l.Time, source, l.Level, l.Message))], [.. notes.Select(note => $"{node}: {note}")], []);
+            }
+            catch (PgClusterException e)
+            {
+                return new([], [], [new(e.Reason, e.Message, e) { Target = node }]);
+            }
+        }
+    }
+
+    /// <summary>Has the agent of one of <see cref="Nodes"/> send a test message to one of <see cref="Receivers"/>.</summary>
+    public async Task<NotificationResult> TestNotificationAsync(string node, string receiver, CancellationToken cancellationToken)
+    {
+        string? error;
+        try
+        {
+            error = await Agent(node, Budget + _config.Notifications.Single(n => n.Name == receiver).Timeout).TestNotificationAsync(receiver, cancellationToken).ConfigureAwait(false);
+        }
+        catch (PgClusterException e)
+        {
+            error = e.Message;
+        }
+
+        return new(_config.Name, node, receiver, error is null, error);
+    }
+
+    internal async Task<IEnumerable<PreflightCheck>> CheckCertificatesAsync(CancellationToken cancellationToken)
+    {
+        var own = CertificateFiles.Read(_config).Select(file => ("this machine", file)).ToList();
+        if (own.Count == 0)
+        {
+            return [];
+        }
+
+        var hosts = _config.Nodes.Select(n => (n.Name, Address: n.Agent)).Concat(_config.Poolers.Select(p => (p.Name, Address: p.Keeper))).DistinctBy(h => h.Address);
+        var theirs = await Task.WhenAll(hosts.Select(h => ReadAsync(h.Name, h.Address))).ConfigureAwait(false);
+        return CertificateCheckup.Run([.. theirs.SelectMany(files => files), .. own], _time.GetUtcNow());
+
+        async Task<IEnumerable<(string, CertificateExpiry)>> ReadAsync(string name, HostPort address)
+        {
+            try
+            {
+                return (await _peers.DiagnosticsAt(address, name, _config.Failover.HealthCheckTimeout).GetCertificatesAsync(cancellationToken).ConfigureAwait(false)).Select(file => (name, file));
+            }
+            catch (PgClusterException)
+            {
+                // Who does not answer has a check of its own.
+                return [];
+            }
+        }
+    }
+
+    private GrpcDiagnostics Agent(string node, TimeSpan budget) => _peers.DiagnosticsAt(_config.Nodes.Single(n => n.Name == node).Agent, $"the agent of {node}", budget);
+}

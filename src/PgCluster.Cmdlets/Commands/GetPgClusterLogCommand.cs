@@ -1,0 +1,65 @@
+using System.Management.Automation;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary><c>Get-PgClusterLog</c>: what agents and servers logged, in one order of time.</summary>
+[Cmdlet(VerbsCommon.Get, "PgClusterLog")]
+[OutputType(typeof(ClusterLogEntry))]
+public sealed class GetPgClusterLogCommand : ClusterCmdlet
+{
+    /// <summary>Names of nodes, wildcards allowed.</summary>
+    [Parameter(Position = 0, ValueFromPipelineByPropertyName = true)]
+    [ValidateNotNullOrEmpty]
+    [SupportsWildcards]
+    [ArgumentCompleter(typeof(NodeCompleter))]
+    public string[]? Name { get; set; }
+
+    /// <summary>The operation to look around.</summary>
+    [Parameter(ValueFromPipeline = true)]
+    [ValidateNotNull]
+    public OperationReport? Operation { get; set; }
+
+    /// <summary>How far to look back; with an operation, before and after it.</summary>
+    [Parameter]
+    [Duration]
+    public TimeSpan? Duration { get; set; }
+
+    /// <summary>Whose lines.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public LogSource[] Source { get; set; } = [LogSource.Agent, LogSource.Postgres];
+
+    /// <inheritdoc/>
+    private protected override bool GoesOnAfterError => true;
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var span = Duration ?? (Operation is null ? TimeSpan.FromMinutes(5) : TimeSpan.FromSeconds(15));
+        if (span < TimeSpan.Zero || span > TimeSpan.FromDays(365))
+        {
+            throw new PgClusterException(Reason.InvalidArgument, $"-Duration is {span}; expected 0 to 365 days, such as 30s or 2h.");
+        }
+
+        var diagnostics = await Cluster.GetDiagnosticsAsync(cancellationToken);
+        var nodes = NamePattern.Require(diagnostics.Nodes, NamesBelow(Name), name => name, "node", Reason.NodeNotFound);
+        var since = (Operation?.StartedAt ?? TimeProvider.System.GetUtcNow()) - span;
+        var until = (Operation?.StartedAt.AddSeconds(Operation.DurationSeconds) + span) ?? DateTimeOffset.MaxValue;
+        var log = await diagnostics.GetLogAsync(nodes, Source, since, until, cancellationToken);
+        foreach (var note in log.Notes)
+        {
+            pipeline.Warning(note);
+        }
+
+        foreach (var entry in log.Entries)
+        {
+            await pipeline.WriteAsync(entry);
+        }
+
+        foreach (var failure in log.Failures)
+        {
+            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(failure));
+        }
+    }
+}

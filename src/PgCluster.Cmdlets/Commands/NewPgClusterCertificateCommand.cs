@@ -1,0 +1,74 @@
+using System.Management.Automation;
+using PgCluster.Client;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary><c>New-PgClusterCertificate</c>: a CA, and certificates for the hosts and people of a configuration.</summary>
+[Cmdlet(VerbsCommon.New, "PgClusterCertificate", SupportsShouldProcess = true)]
+[OutputType(typeof(ClusterCertificate))]
+public sealed class NewPgClusterCertificateCommand : AsyncPgCmdlet
+{
+    private string _file = "";
+    private string _path = "";
+
+    /// <summary>Configuration file of the cluster.</summary>
+    [Parameter(Mandatory = true, Position = 0)]
+    public string ConfigFile { get; set; } = "";
+
+    /// <summary>The folder of the CA.</summary>
+    [Parameter(Mandatory = true, Position = 1)]
+    public string Path { get; set; } = "";
+
+    /// <summary>Only these hosts or people, wildcards allowed.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    [SupportsWildcards]
+    public string[]? Name { get; set; }
+
+    /// <summary>More certificates, which only read: each a name, or name=host.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string[] Reader { get; set; } = [];
+
+    /// <summary>How many days they last.</summary>
+    [Parameter]
+    [ValidateRange(1, 3650)]
+    public int Days { get; set; } = 825;
+
+    /// <summary>Renew those that are there.</summary>
+    [Parameter]
+    public SwitchParameter Force { get; set; }
+
+    /// <inheritdoc/>
+    protected override void PrepareBegin() => (_file, _path) = (GetUnresolvedProviderPathFromPSPath(ConfigFile), GetUnresolvedProviderPathFromPSPath(Path));
+
+    /// <inheritdoc/>
+    protected override async Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var folder = new CertificateFolder(_file, _path, TimeProvider.System);
+        var holders = NamePattern.Require(folder.Holders(Reader), Name, h => h.Name, "host, operator or reader", Reason.InvalidArgument);
+        if (holders.Count == 0)
+        {
+            throw new PgClusterException(Reason.InvalidArgument, $"Nobody would get a certificate: {_file} has no nodes, poolers or operators{(Name is null ? "" : " that -Name matches")}.");
+        }
+
+        var what = $"Write {(Force ? "new" : "the missing")} certificates of {string.Join(", ", holders.Select(h => h.Name))} to {_path}";
+        if (!(await pipeline.ShouldProcessAsync(what, what + "?", "New-PgClusterCertificate")).Yes)
+        {
+            return;
+        }
+
+        try
+        {
+            foreach (var certificate in folder.Issue(holders, TimeSpan.FromDays(Days), Force))
+            {
+                await pipeline.WriteAsync(certificate);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw ErrorTable.Own(ErrorTable.FileNotWritten, $"{_path} was not written: {e.Message}", _path, e);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+using System.Management.Automation;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary><c>Test-PgNotification</c>: has the agents send a test message.</summary>
+[Cmdlet(VerbsDiagnostic.Test, "PgNotification")]
+[OutputType(typeof(bool), typeof(NotificationResult))]
+public sealed class TestPgNotificationCommand : ClusterCmdlet
+{
+    /// <summary>Names of receivers, wildcards allowed.</summary>
+    [Parameter(Position = 0)]
+    [ValidateNotNullOrEmpty]
+    [SupportsWildcards]
+    public string[]? Name { get; set; }
+
+    /// <summary>The nodes whose agents send, wildcards allowed.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    [SupportsWildcards]
+    [ArgumentCompleter(typeof(NodeCompleter))]
+    public string[]? Node { get; set; }
+
+    /// <summary>Return what became of each message.</summary>
+    [Parameter]
+    public SwitchParameter Detailed { get; set; }
+
+    /// <inheritdoc/>
+    private protected override bool GoesOnAfterError => true;
+
+    /// <inheritdoc/>
+    protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var diagnostics = await Cluster.GetDiagnosticsAsync(cancellationToken);
+        var receivers = NamePattern.Require(diagnostics.Receivers, Name, name => name, "receiver in [[notifications]]", Reason.InvalidArgument);
+        var nodes = NamePattern.Require(diagnostics.Nodes, Node, name => name, "node", Reason.NodeNotFound);
+        var results = await Task.WhenAll(receivers.SelectMany(_ => nodes, (receiver, node) => diagnostics.TestNotificationAsync(node, receiver, cancellationToken)));
+        if (results.Length == 0)
+        {
+            pipeline.Warning($"Nothing was sent: {(diagnostics.Receivers.Count == 0 ? $"the configuration of '{Session.Cluster}' has no [[notifications]]" : "no receiver or no node matches")}.");
+        }
+
+        foreach (var result in results)
+        {
+            if (Detailed)
+            {
+                await pipeline.WriteAsync(result);
+            }
+            else if (!result.Delivered)
+            {
+                pipeline.Warning($"{result.Node} to {result.Name}: {result.Error}");
+            }
+        }
+
+        if (!Detailed)
+        {
+            await pipeline.WriteAsync(results.Length > 0 && results.All(r => r.Delivered));
+        }
+    }
+}

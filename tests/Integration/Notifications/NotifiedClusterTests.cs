@@ -1,0 +1,87 @@
+using System.Text.Json.Nodes;
+using Npgsql;
+using PgCluster.Adapters.Process;
+using PgCluster.Client;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Notifications;
+
+[Trait("Run", "all")]
+public sealed class NotifiedClusterTests
+{
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task The_loss_of_the_primarys_host_is_told_once_and_the_logs_show_it_without_secrets()
+    {
+        using var certificates = new TestCertificates();
+        using var web = new WebReceiver { Tls = certificates.Server };
+        using var mail = new MailReceiver { Tls = certificates.Server };
+        await using var lab = new ClusterLab();
+        await lab.InitializeAsync();
+        await File.AppendAllTextAsync(lab.Info.ConfigFile, $"""
+
+            [[notifications]]
+            name = "hook"
+            url_file = "{Write("url", web.Url)}"
+            [[notifications]]
+            name = "mail"
+            type = "mail"
+            events = ["LeaderLost"]
+            server = "127.0.0.1:{mail.Port}"
+            from = "a@example.org"
+            to = ["b@example.org"]
+            user = "u"
+            password_file = "{Write("mail-password", "s3cret")}"
+            """, Token);
+        await using var cluster = ClusterConnection.Open(lab.Info.ConfigFile);
+        var diagnostics = await cluster.GetDiagnosticsAsync(Token);
+        Assert.Contains("no such receiver", (await diagnostics.TestNotificationAsync("pg01", "hook", Token)).Error, StringComparison.Ordinal);
+        var trust = new Dictionary<string, string?> { ["SSL_CERT_FILE"] = Write("trusted.pem", await File.ReadAllTextAsync(certificates.CaFile, Token)) };
+        foreach (var node in diagnostics.Nodes.Reverse())
+        {
+            await lab.KillAsync("agent-" + node);
+            await lab.StartAgainAsync("agent-" + node, trust);
+            await Poll.UntilAsync("its test arrives", async () => (await diagnostics.TestNotificationAsync(node, "hook", Token)).Delivered);
+        }
+
+        await lab.WaitUntilLedAndSoundAsync();
+        await Poll.UntilAsync("all are well", async () => ClusterConnection.IsSound(await cluster.CheckAsync(Token)));
+        var (lost, before) = (await lab.PrimaryAsync(), (await lab.Store.GetHealthAsync(Token)).Revision);
+        await lab.KillAsync("agent-" + lost);
+        await lab.EndPostmasterAsync(lost, UnixSignal.Kill);
+        await Poll.UntilAsync("the takeover is told", () => Told("OperationEnded", "takeover") > 0);
+        var without = await diagnostics.GetLogAsync(diagnostics.Nodes, [LogSource.Postgres], DateTimeOffset.UnixEpoch, DateTimeOffset.MaxValue, Token);
+        Assert.Equal(lost, Assert.Single(without.Failures).Target);
+        Assert.Contains(without.Entries, line => line.Message == "received promote request");
+
+        await lab.StartAgainAsync("agent-" + lost, trust);
+        await lab.WaitUntilLedAndSoundAsync();
+        await Poll.UntilAsync("its return is told", () => Health(lost) is [.., "Healthy"]);
+        Assert.Equal((1, 1, 1), (Told("LeaderLost", ""), Told("PrimaryPublished", ""), Told("OperationEnded", "takeover")));
+        Assert.All(Health(lost).Zip(Health(lost).Skip(1)), pair => Assert.NotEqual(pair.First, pair.Second));
+        Assert.Single(mail.Got, line => line.Contains($"Problem: the lease of {lost}", StringComparison.Ordinal));
+        Assert.Contains(Convert.ToBase64String("s3cret"u8), mail.Got);
+
+        await using var source = NpgsqlDataSource.Create(lab.ConnectionString("app"));
+        await using var command = source.CreateCommand("alter role nobody\npassword password 's3cret'");
+        await Assert.ThrowsAsync<PostgresException>(() => command.ExecuteNonQueryAsync(Token));
+        var log = await diagnostics.GetLogAsync(diagnostics.Nodes, [LogSource.Agent, LogSource.Postgres], DateTimeOffset.UnixEpoch, DateTimeOffset.MaxValue, Token);
+        Assert.Contains(log.Entries, line => line.Message == "syntax error at or near [...]");
+        Assert.DoesNotContain(log.Entries, line => line.Message.Contains("s3cret", StringComparison.Ordinal));
+
+        IEnumerable<JsonNode> Events(string kind) => web.Got.Select(body => JsonNode.Parse(body)!).Where(e => (long)e["revision"]! > before && (string?)e["kind"] == kind);
+
+        int Told(string kind, string start) => Events(kind).Count(e => ((string)e["evidence"]!).StartsWith(start, StringComparison.Ordinal));
+
+        string?[] Health(string node) => [.. Events("HealthChanged").Where(e => (string?)e["node"] == node).Select(e => (string?)e["health"])];
+
+        string Write(string name, string text)
+        {
+            var file = Path.Combine(lab.Info.Path, name);
+            DurableFile.Write(file, text, UnixFileMode.UserRead, ClusterLab.Account);
+            return file;
+        }
+    }
+}

@@ -1,0 +1,105 @@
+using System.Text.Json.Nodes;
+using Microsoft.Extensions.Logging.Abstractions;
+using PgCluster.Adapters.Notifications;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Notifications;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Notifications;
+
+public sealed class NotifierTests : IDisposable
+{
+    private static readonly ClusterEvent Happened = new() { Cluster = "shop", Kind = ClusterEventKind.SuspensionBegan, Evidence = "a\r\nBcc: c@example.org\r\n.\r\n$(id)" };
+
+    private readonly string _file = Path.GetTempFileName();
+    private readonly NotificationSender _sender = new(TimeProvider.System);
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    private NotificationConfig Hook => new() { Name = "ops", UrlFile = _file, Timeout = Poll.Budget };
+
+    public void Dispose() => File.Delete(_file);
+
+    [Fact]
+    public async Task Three_agents_tell_each_event_once_and_in_order_though_the_receiver_fails_at_first()
+    {
+        await using var etcd = await EtcdServer.StartAsync();
+        await using var store = etcd.Connect();
+        using var web = new WebReceiver();
+        await File.WriteAllTextAsync(_file, web.Url, Token);
+
+        // So short that every event comes after a silence, as for an agent that was cut off.
+        var config = new ClusterConfig { Name = "shop", Notifications = [Hook], Health = new() { FailoverTimeout = TimeSpan.FromTicks(2) } };
+        using var stop = new CancellationTokenSource();
+        var agents = Task.WhenAll(Enumerable.Range(1, 3).Select(n => new Notifier($"pg0{n}", config, store, _sender, TimeProvider.System, NullLogger.Instance).RunAsync(stop.Token)));
+        var port = 0;
+        List<long> written = [];
+        try
+        {
+            await Poll.UntilAsync("they watch", async () => await PublishAsync() > 0 && !web.Got.IsEmpty);
+            web.Refusals.Enqueue(503);
+            while (written.Count < 10)
+            {
+                written.Add(await PublishAsync());
+            }
+
+            await Poll.UntilAsync("the last is told", () => Told().Contains(written[^1]));
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await agents;
+        }
+
+        Assert.Equal(written, Told().Where(revision => revision >= written[0]));
+
+        Task<long> PublishAsync() => store.PutAsync(config.Etcd.PrimaryKey, $"127.0.0.1:{++port}", null, Token);
+
+        IEnumerable<long> Told() => web.Got.Select(body => (long)JsonNode.Parse(body)!["revision"]!);
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_webhook_that_fails_is_not_followed_elsewhere_and_its_URL_is_not_shown()
+    {
+        using var unknown = new TestCertificates();
+        using var web = new WebReceiver();
+        using var stranger = new WebReceiver { Tls = unknown.Server };
+        web.Refusals.Enqueue(307);
+        foreach (var (url, said) in new[] { (web.Url, "HTTP 307"), (stranger.Url, "SecureConnectionError"), ("s3cret", "is no https:// URL") })
+        {
+            await File.WriteAllTextAsync(_file, url, Token);
+            var error = await _sender.SendAsync(Hook, Happened, Token);
+            Assert.Contains(said, error, StringComparison.Ordinal);
+            Assert.DoesNotContain("s3cret", error, StringComparison.Ordinal);
+        }
+
+        Assert.Empty(web.Got.Concat(stranger.Got));
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_mail_gets_no_header_from_its_text_and_a_server_without_TLS_no_password()
+    {
+        using var server = new MailReceiver();
+        var mail = Hook with { Type = NotificationType.Mail, Server = new("127.0.0.1", server.Port), From = "a@example.org", To = ["b@example.org"] };
+
+        Assert.Contains("secure connections", await _sender.SendAsync(mail with { User = "u", PasswordFile = _file }, Happened, Token), StringComparison.Ordinal);
+        Assert.Null(await _sender.SendAsync(mail with { Starttls = false }, Happened, Token));
+
+        Assert.Contains("Subject: [shop] a Bcc: c@example.org . $(id)", server.Got);
+        Assert.Equal(["RCPT TO:<b@example.org>"], server.Got.Where(line => line.Split(' ')[0] is "RCPT" or "AUTH" or "Bcc:"));
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_program_reads_the_event_and_one_that_fails_or_hangs_is_named()
+    {
+        var program = Hook with { Type = NotificationType.Program };
+
+        Assert.Null(await _sender.SendAsync(program with { Command = ["tee", _file] }, Happened, Token));
+        Assert.Equal(Happened.Evidence, (string?)JsonNode.Parse(await File.ReadAllTextAsync(_file, Token))!["evidence"]);
+        Assert.Contains("exit code 1", await _sender.SendAsync(program with { Command = ["false"] }, Happened, Token), StringComparison.Ordinal);
+        Assert.Contains("not done within", await _sender.SendAsync(program with { Command = ["sleep", "600"], Timeout = TimeSpan.FromSeconds(0.1) }, Happened, Token), StringComparison.Ordinal);
+    }
+}

@@ -1,0 +1,61 @@
+# docs/first-cluster.md and the renewal in docs/certificates.md, block by block, on hosts made of namespaces. As root, with Debian's units of etcd and PgBouncer.
+
+BeforeDiscovery {
+    $possible = $IsLinux -and (id -u) -eq 0 -and (Test-Path /lib/systemd/system/etcd.service, /lib/systemd/system/pgbouncer.service) -notcontains $false -and
+        -not ('ip', 'curl', 'openssl' | Where-Object { -not (Get-Command $_ -CommandType Application -ErrorAction Ignore) })
+}
+
+Describe 'The first cluster' -Tag Cluster -Skip:(-not $possible) {
+    BeforeAll {
+        . (Join-Path $PSScriptRoot 'Common.ps1')
+        $folder = New-Item -ItemType Directory "$TestDrive/hosts"
+        $output = env "AGENT=$(Split-Path (Get-PackedModule))/bin/agent" "UNITS=$Repository/packaging/systemd" bash "$PSScriptRoot/FirstCluster/hosts.sh" $folder @Pwsh `
+            -NoProfile -NonInteractive -File "$PSScriptRoot/FirstCluster/Walk.ps1" "$Repository/docs/first-cluster.md" "$TestDrive/seen.json" 2>&1
+        if ($LASTEXITCODE) { throw ($output | Select-Object -Last 200 | Out-String) }
+        $seen = Get-Content "$TestDrive/seen.json" | ConvertFrom-Json
+    }
+
+    It 'fails over, keeps its row, and replicates under TLS' {
+        $seen.Outcome | Should -Be Succeeded
+        $seen.Row | Should -Be "1|$($seen.NewPrimary)"
+        $seen.Streams | Should -Be 't', 't'
+    }
+
+    It 'shows the logs around that failover, and not to a reader' {
+        $seen.Log | Should -Contain 'received promote request'
+        $seen.Log -match 'parameter "ssl"' | Should -BeNullOrEmpty
+        $seen.Reader | Should -Match "'prometheus' may not call"
+    }
+
+    It 'says which agents reach a receiver' {
+        $seen.Delivered | Should -Be $false, $false, $true, $true
+        $seen.Told | Should -Contain 'a test from the agent of pg03; nothing has happened'
+    }
+
+    It 'has an observer that refuses to start without its key, and works with one that is its own alone' {
+        $seen.Observer | Should -Match 'chown'
+        $seen.VotersWithoutKey | Should -Be 'pg01', 'pg02', 'pg03'
+        $seen.ObserverKey | Should -Be 'pgcluster 600'
+    }
+
+    It 'warns of a password that goes to etcd in clear text' {
+        $seen.Plain -match '^StoreQuorum Passed' | Should -Not -BeNullOrEmpty
+        $seen.Plain | Should -Contain "StoreTls Warning etcd's password goes to http://10.0.0.13:2479 in clear text"
+    }
+
+    It 'goes on serving with a certificate whose key is missing, and says so' {
+        $seen.Half[0] | Should -BeLike 'Failed tls.cert_file of pg01 cannot be used*'
+        $seen.Half[1] | Should -BeLike 'pgcluster_certificate_expiry_timestamp_seconds{*} 0'
+    }
+
+    It 'warns of a certificate that ends soon' {
+        $seen.Soon[0] | Should -BeLike 'Warning tls.cert_file of pg01 ends*'
+        $seen.Soon[1] | Should -BeLike "*} $($seen.Ends)"
+    }
+
+    It 'serves renewed certificates without a restart' {
+        $seen.Renewed | Should -BeLike 'Passed*'
+        $seen.Served | Should -Be $seen.Issued, $seen.Issued, $seen.IssuedToEtcd
+        $seen.PidsAfter | Should -Be $seen.Pids
+    }
+}

@@ -1,0 +1,59 @@
+using PgCluster.Adapters.Postgres;
+using PgCluster.Agent.Hosting;
+
+namespace PgCluster.Tests.Unit.Postgres;
+
+public sealed class ServerLogReaderTests
+{
+    private static readonly DateTimeOffset Noon = new(2026, 1, 2, 12, 0, 0, TimeSpan.Zero);
+
+    private readonly ServerLogReader _reader = new(TimeZoneInfo.CreateCustomTimeZone("here", TimeSpan.FromHours(1), "CET", "CET"));
+
+    [Theory]
+    [InlineData("LOG:  received promote request", "received promote request")]
+    [InlineData("a@b FATAL:  password authentication failed for user \"a\"", "password authentication failed for user \"a\"")]
+    [InlineData("STATEMENT:  select 'x' -- LOG:  x", null)]
+    [InlineData("DETAIL:  Key (card)=(4111) already exists.", null)]
+    [InlineData("LOG:  00000: statement: select 1", null)]
+    [InlineData("LOG:  duration: 1 ms  execute s1: select 1", null)]
+    [InlineData("ERROR:  invalid input syntax for type integer: \"x\"", "invalid input syntax for type integer: [...]")]
+    [InlineData("LOG:  parameter \"archive_command\" changed to \"KEY=x push\"", "parameter \"archive_command\" changed to [...]")]
+    [InlineData("FATAL:  no way to host=a PASSWORD = x", "no way to host=a PASSWORD [...]")]
+    [InlineData("FATAL:  no way to postgresql://a:x@b", "no way to postgresql:// [...]")]
+    public void Statements_and_values_are_left_out(string line, string? shown) => Assert.Equal(shown, _reader.Parse("2026-01-02 12:00:00.123 UTC [7] " + line)?.Message);
+
+    [Theory]
+    [InlineData("12:00:00 UTC", 0)]
+    [InlineData("09:00:00.000 -03", 0)]
+    [InlineData("17:45:00 +0545", 0)]
+    [InlineData("13:00:00 CET", 0)]
+    [InlineData("13:00:00 WAT", 1)]
+    public void Zones_are_read_and_a_doubt_is_said(string time, int notes) => Assert.Equal((Noon, notes), (_reader.Parse($"2026-01-02 {time} [7] LOG:  x")!.Time, _reader.Notes.Count));
+
+    [Fact]
+    public void What_an_agent_quotes_of_the_servers_log_is_left_out()
+    {
+        PostgresLog.DiedStarting(RecentLog.OfProcess, "quoted", "STATEMENT:  select 4711");
+
+        Assert.DoesNotContain("4711", RecentLog.OfProcess.Read().Single(line => line.Message.Contains("of quoted", StringComparison.Ordinal)).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Of_a_collectors_file_come_the_newest_lines_of_the_time()
+    {
+        var folder = Directory.CreateTempSubdirectory().FullName;
+        try
+        {
+            File.WriteAllText(Path.Combine(folder, "current_logfiles"), "stderr now.log\n");
+            File.WriteAllLines(Path.Combine(folder, "now.log"), Enumerable.Range(0, 3000).Select(i => $"{Noon.AddSeconds(i):yyyy-MM-dd HH:mm:ss} UTC LOG:  {i}\n\tmore"));
+
+            var lines = _reader.Read(Path.Combine(folder, "missing.log"), folder, Noon, Noon.AddSeconds(2500)).ToList();
+
+            Assert.Equal(("501", "2500", 2), (lines[0].Message, lines[^1].Message, _reader.Notes.Count));
+        }
+        finally
+        {
+            Directory.Delete(folder, recursive: true);
+        }
+    }
+}
