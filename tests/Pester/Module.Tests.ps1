@@ -13,6 +13,7 @@ BeforeDiscovery {
         'Export-PgClusterReport' = 'ConfigFile', 'Confirm', 'Connection', 'Force', 'InputObject', 'Month', 'Path', 'WhatIf'
         'Get-PgCluster'         = 'ConfigFile', 'Connection', 'Name', 'ThrottleLimit'
         'Get-PgClusterHistory'  = 'ConfigFile', 'Connection', 'First', 'Id', 'Last'
+        'Get-PgClusterLog'      = 'ConfigFile', 'Connection', 'Duration', 'Name', 'Operation', 'Source'
         'Get-PgClusterNode'     = 'ConfigFile', 'Connection', 'Name'
         'Get-PgClusterSession'  = , 'Name'
         'Get-PgNodeHealth'      = 'ConfigFile', 'Connection', 'Name'
@@ -32,6 +33,7 @@ BeforeDiscovery {
         'Invoke-PgRoleAdjustment' = 'ConfigFile', 'Confirm', 'Connection', 'MaxSteps', 'Reason', 'WhatIf'
         'Measure-PgWriteGap'    = 'ConfigFile', 'Connection', 'PassThru', 'ScriptBlock', 'Uri', 'Writers'
         'New-PgClusterConfig'   = 'AgentPort', 'Confirm', 'EtcdEndpoint', 'Force', 'HttpPort', 'Name', 'Node', 'Option', 'Path', 'Pooler', 'WhatIf'
+        'New-PgClusterCertificate' = 'ConfigFile', 'Confirm', 'Days', 'Force', 'Name', 'Path', 'Reader', 'WhatIf'
         'New-PgPlayground'      = 'Asynchronous', 'Confirm', 'EtcdMembers', 'Manager', 'Name', 'Nodes', 'Setting', 'TimeoutSec', 'Tls', 'WhatIf'
         'New-PgSwitchover'      = 'Confirm', 'CopyRoles', 'CopySchema', 'Engine', 'ExcludeTable', 'Jobs', 'Limit', 'MaxLag', 'NoWayBack', 'Schema', 'SourceUri',
             'SourceUriForTarget', 'Stop', 'TargetUri', 'TargetUriForSource', 'TruncateTarget', 'Verify', 'WhatIf'
@@ -56,6 +58,7 @@ BeforeDiscovery {
         'Test-PgCluster'        = 'AsPester', 'ConfigFile', 'Connection', 'Detailed'
         'Test-PgDaemonUpgrade'  = 'ConfigFile', 'Connection', 'Name'
         'Test-PgDurability'     = 'ConfigFile', 'Connection', 'Survive'
+        'Test-PgNotification'   = 'ConfigFile', 'Connection', 'Detailed', 'Name', 'Node'
         'Test-PgFailover'       = 'AllowDataLoss', 'BlockerPolicy', 'ConfigFile', 'Connection', 'Detailed', 'Force', 'Target'
         'Test-PgSwitchover'     = 'CopyRoles', 'CopySchema', 'Detailed', 'Engine', 'ExcludeTable', 'Jobs', 'Limit', 'MaxLag', 'NoWayBack', 'Rollback', 'Schema',
             'SourceUri', 'SourceUriForTarget', 'Stop', 'TargetUri', 'TargetUriForSource', 'TruncateTarget', 'Verify'

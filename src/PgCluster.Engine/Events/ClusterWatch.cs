@@ -16,6 +16,9 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
     private readonly VoteLedger _votes = new(time);
     private readonly long _began = time.GetTimestamp();
 
+    /// <summary>True to go through what happened during a silence, and not straight to how things stand: each event has the same revision for everybody then, up to a gap.</summary>
+    public bool SkipsNothing { get; init; }
+
     /// <summary>How the cluster stands, then everything that happens, until cancelled. Read it once.</summary>
     /// <exception cref="PgClusterException">The store does not answer at the beginning.</exception>
     public async IAsyncEnumerable<ClusterEvent> ReadAsync([EnumeratorCancellation] CancellationToken cancellationToken)
@@ -75,7 +78,7 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
                 {
                     stale = false;
                     _votes.Replace(Health(again));
-                    foreach (var one in _translator.Resume(again, time.GetUtcNow()))
+                    foreach (var one in SkipsNothing ? [] : _translator.Resume(again, time.GetUtcNow()))
                     {
                         yield return one;
                     }
