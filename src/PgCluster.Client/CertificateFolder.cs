@@ -13,10 +13,10 @@ namespace PgCluster.Client;
 /// <param name="Name">Its common name, and the name of its folder.</param>
 /// <param name="Role">What the configuration lets it do.</param>
 /// <param name="Hosts">Where it serves.</param>
-public sealed record CertificateHolder(string Name, string Role, IReadOnlyList<string> Hosts);
+internal sealed record CertificateHolder(string Name, string Role, IReadOnlyList<string> Hosts);
 
 /// <summary>A folder with a cluster's CA, and below it one for each host or person.</summary>
-public sealed class CertificateFolder(string configFile, string path, TimeProvider time)
+internal sealed class CertificateFolder(string configFile, string path, TimeProvider time)
 {
     private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode Public = Private | UnixFileMode.GroupRead | UnixFileMode.OtherRead;

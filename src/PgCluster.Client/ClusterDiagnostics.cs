@@ -9,10 +9,10 @@ namespace PgCluster.Client;
 /// <param name="Entries">In order of time.</param>
 /// <param name="Notes">What is missing in them, and why.</param>
 /// <param name="Failures">One for each node that gave no answer.</param>
-public sealed record ClusterLog(IReadOnlyList<ClusterLogEntry> Entries, IReadOnlyList<string> Notes, IReadOnlyList<PgClusterException> Failures);
+internal sealed record ClusterLog(IReadOnlyList<ClusterLogEntry> Entries, IReadOnlyList<string> Notes, IReadOnlyList<PgClusterException> Failures);
 
 /// <summary>Asks all machines of a cluster at once for what only they can say.</summary>
-public sealed class ClusterDiagnostics
+internal sealed class ClusterDiagnostics
 {
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);
 

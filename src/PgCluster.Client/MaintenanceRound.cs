@@ -6,10 +6,8 @@ namespace PgCluster.Client;
 /// Work on nodes, one at a time: out of service, drain, work, wait, back into service. It holds the cluster's lock only while it drains a node,
 /// so the work may be an operation itself.
 /// </summary>
-/// <param name="cluster">The cluster.</param>
 /// <param name="names">The nodes, spelled as the cluster has them.</param>
-/// <param name="time">The clock.</param>
-public sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<string> names, TimeProvider time)
+internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<string> names, TimeProvider time)
 {
     private readonly HashSet<string> _left = [.. names];
 

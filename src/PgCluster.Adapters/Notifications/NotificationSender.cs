@@ -13,16 +13,15 @@ internal sealed class NotificationSender(TimeProvider time) : INotificationSende
 {
     public async Task<string?> SendAsync(NotificationConfig receiver, ClusterEvent happened, CancellationToken cancellationToken)
     {
-        using var over = new CancellationTokenSource(receiver.Timeout, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(over.Token, cancellationToken);
+        using var over = new TimeLimit(receiver.Timeout, time, cancellationToken);
         var body = NotificationText.Body(receiver.Type, happened);
         try
         {
             return await (receiver.Type switch
             {
-                NotificationType.Mail => MailAsync(receiver, NotificationText.Title(happened), body, either.Token),
-                NotificationType.Program => RunAsync(receiver.Command, body, either.Token),
-                _ => PostAsync(receiver.UrlFile, body, either.Token),
+                NotificationType.Mail => MailAsync(receiver, NotificationText.Title(happened), body, over.Token),
+                NotificationType.Program => RunAsync(receiver.Command, body, over.Token),
+                _ => PostAsync(receiver.UrlFile, body, over.Token),
             }).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)

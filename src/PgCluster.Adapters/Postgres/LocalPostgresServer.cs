@@ -154,7 +154,6 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
 
     public Task CheckpointAsync(CancellationToken cancellationToken) => RunSqlAsync("CHECKPOINT", Timeout.InfiniteTimeSpan, cancellationToken);
 
-    /// <inheritdoc/>
     public async Task<bool> IsPrimaryAsync(string host, int port, CancellationToken cancellationToken)
     {
         var sql = new PostgresConnection(_options with { Host = host, Port = port, Password = null }, _time, _logger, isElsewhere: true);
@@ -169,7 +168,6 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         }
     }
 
-    /// <inheritdoc/>
     public async Task<SourcePointer?> ReadPointerAsync(string database, CancellationToken cancellationToken)
     {
         const string Sql = "SELECT current_state::text || ' ' || coalesce(run_id::text, '') FROM pgcluster_switchover.state";

@@ -4,10 +4,10 @@ namespace PgCluster.Engine.Access;
 /// <param name="Option">The option that names the file.</param>
 /// <param name="At">Its end.</param>
 /// <param name="Problem">Why it cannot be used; empty when it can.</param>
-public sealed record CertificateExpiry(string Option, DateTimeOffset At, string Problem);
+internal sealed record CertificateExpiry(string Option, DateTimeOffset At, string Problem);
 
 /// <summary>Says in time that certificates end. Those of a cluster are usually made on one day, and then no agent reaches another.</summary>
-public static class CertificateCheckup
+internal static class CertificateCheckup
 {
     private const string Name = "CertificateExpiry";
     private static readonly TimeSpan Soon = TimeSpan.FromDays(30);

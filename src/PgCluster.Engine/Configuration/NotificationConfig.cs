@@ -4,7 +4,7 @@ using static PgCluster.Engine.Configuration.ConfigKinds;
 namespace PgCluster.Engine.Configuration;
 
 /// <summary>How a receiver is told.</summary>
-public enum NotificationType
+internal enum NotificationType
 {
     /// <summary>The event as JSON, posted to a URL.</summary>
     Webhook,
@@ -23,7 +23,7 @@ public enum NotificationType
 }
 
 /// <summary>One receiver of events.</summary>
-public sealed record NotificationConfig
+internal sealed record NotificationConfig
 {
     /// <summary>Its name, the same on every host.</summary>
     public required string Name { get; init; }

@@ -5,7 +5,7 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Engine.Notifications;
 
 /// <summary>An event as each type of receiver takes it. Reasons and errors are other people's words: they go only where no markup is read.</summary>
-public static class NotificationText
+internal static class NotificationText
 {
     // Slack refuses a block of more than 3000 characters.
     private const int Longest = 2900;

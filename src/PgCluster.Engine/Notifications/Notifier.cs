@@ -8,7 +8,7 @@ using PgCluster.Engine.Store;
 namespace PgCluster.Engine.Notifications;
 
 /// <summary>Takes a message to its receiver.</summary>
-public interface INotificationSender
+internal interface INotificationSender
 {
     /// <summary>Tries once, within the receiver's timeout. Returns why it failed, without a secret; null when the receiver took it.</summary>
     Task<string?> SendAsync(NotificationConfig receiver, ClusterEvent happened, CancellationToken cancellationToken);
@@ -18,7 +18,7 @@ public interface INotificationSender
 /// Tells receivers what happens. Every agent runs one, because the news may be that the leader is gone: who gets a receiver's lock first sends and
 /// writes that down, and when it fails or dies the next one does.
 /// </summary>
-public sealed partial class Notifier(string node, ClusterConfig config, IClusterStore store, INotificationSender sender, TimeProvider time, ILogger logger)
+internal sealed partial class Notifier(string node, ClusterConfig config, IClusterStore store, INotificationSender sender, TimeProvider time, ILogger logger)
 {
     private const int MostWaiting = 1000;
     private static readonly TimeSpan StorePause = TimeSpan.FromSeconds(2);

@@ -92,10 +92,8 @@ internal sealed class SwitchoverSite(
     public Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken) =>
         _watch.DuringAsync(token => SwitchoverSession.GuardAsync("A statement", () => run(token)), cancellationToken);
 
-    /// <inheritdoc/>
     public Task<string> BringRolesAsync(CancellationToken cancellationToken) => RoleTransfer.BringAsync(databases.Source, databases.Target, trial: false, cancellationToken);
 
-    /// <inheritdoc/>
     public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => DatabaseSettings.BringAsync(databases, cancellationToken);
 
     public Task<string> AnalyzeAsync(CancellationToken cancellationToken) => TargetStatistics.GatherAsync(databases, catalog, Options, cancellationToken);
@@ -135,7 +133,6 @@ internal sealed class SwitchoverSite(
         await Sql.ExecuteAsync(target, [.. filled[true].Select(t => $"DELETE FROM ONLY {t.Name.Sql} {t.UsersRows}"), "COMMIT"], cancellationToken).ConfigureAwait(false);
     }
 
-    /// <inheritdoc/>
     public async Task<string> FinishSchemaAsync(CancellationToken cancellationToken)
     {
         var said = await _schema.PostDataAsync(cancellationToken).ConfigureAwait(false);

@@ -87,6 +87,5 @@ internal sealed record DatabaseSetting(string Name, string Command, string Value
     /// <summary>Whether it is that role's, in every database.</summary>
     public bool HoldsEverywhereFor(string role) => Command.Length == 0 && Name.Split(' ', 2)[1] == $"of role {role} on the whole server";
 
-    /// <inheritdoc/>
     public override string ToString() => Name;
 }

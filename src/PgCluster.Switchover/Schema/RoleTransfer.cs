@@ -42,7 +42,6 @@ internal static class RoleTransfer
     /// <param name="source">Where they are.</param>
     /// <param name="target">Where they are made.</param>
     /// <param name="trial">True to see only whether it would work: sends no verifier, and is rolled back.</param>
-    /// <param name="cancellationToken">Ends the wait.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: the target refuses one, and why.</exception>
     internal static async Task<string> BringAsync(NpgsqlDataSource source, NpgsqlDataSource target, bool trial, CancellationToken cancellationToken)
     {
