@@ -6,7 +6,7 @@ public sealed record RoleRequest
     /// <summary>How many voters there are to be, the primary among them; at least 1.</summary>
     public int Voters { get; init; } = 3;
 
-    /// <summary>How many stand-bys there are to be; at least 0.</summary>
+    /// <summary>How many non-voting standbys there are to be; at least 0.</summary>
     public int StandBys { get; init; } = 3;
 
     /// <summary>What becomes of a voter that is offline when nobody can take its place.</summary>

@@ -17,9 +17,9 @@ AfterAll {
 }
 
 Describe 'Roles that the leader keeps' -Tag Cluster {
-    It 'come to three voters and a stand-by by themselves' {
+    It 'come to three voters and a non-voting standby by themselves' {
         Wait-Until { @(Get-PgClusterHistory | Where-Object Kind -EQ 'role').Count -gt 0 } 'the leader to have given roles'
-        Wait-Until { (Get-Role) -join ', ' -eq 'StandBy 1, Voter 3' } 'three voters and a stand-by'
+        Wait-Until { (Get-Role) -join ', ' -eq 'StandBy 1, Voter 3' } 'three voters and a non-voting standby'
         $entry = Get-PgClusterHistory | Where-Object Kind -EQ 'role' | Select-Object -First 1
         $entry.Outcome | Should -Be 'Succeeded' -Because $entry.Error
         $entry.Actor | Should -Match '^agent of pg0\d$'
@@ -37,18 +37,18 @@ Describe 'Roles that the leader keeps' -Tag Cluster {
         ($plan | Out-String -Width 200) | Should -Match 'nothing is to be done'
     }
 
-    It 'follow a node that is taken out of service, and the stand-by votes in its place' {
+    It 'follow a node that is taken out of service, and the non-voting standby votes in its place' {
         $plan = Invoke-PgRoleAdjustment
         $standBy = ($plan.Members | Where-Object After -EQ 'StandBy').Node
         $voter = ($plan.Members | Where-Object { $_.After -eq 'Voter' -and -not $_.IsPrimary })[0].Node
         $null = Suspend-PgClusterNode $voter -Reason 'a new disk' -Confirm:$false
         try {
-            Wait-Until { ((Invoke-PgRoleAdjustment -WhatIf 6> $null).Members | Where-Object Node -EQ $standBy).Before -eq 'Voter' } 'the stand-by to vote'
+            Wait-Until { ((Invoke-PgRoleAdjustment -WhatIf 6> $null).Members | Where-Object Node -EQ $standBy).Before -eq 'Voter' } 'the non-voting standby to vote'
         } finally {
             $null = Resume-PgClusterNode $voter -Confirm:$false
         }
 
-        Wait-Until { (Get-Role) -join ', ' -eq 'StandBy 1, Voter 3' } 'three voters and a stand-by'
+        Wait-Until { (Get-Role) -join ', ' -eq 'StandBy 1, Voter 3' } 'three voters and a non-voting standby'
     }
 
     It 'refuses a number of steps that is none' {

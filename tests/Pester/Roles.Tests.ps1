@@ -85,7 +85,7 @@ Describe 'Get-PgRolePlan, on paper' {
             $members = $lost | ConvertFrom-Json
         }
 
-        It 'counts voters and stand-bys' {
+        It 'counts voters and non-voting standbys' {
             (Get-Shown ($members | Get-PgRolePlan -Voters 2 -StandBys 1)) | Should -Be 'pg03 Voter-Spare, pg05 StandBy-Spare'
             (Get-Shown ($members | Get-PgRolePlan -Voters 4)) | Should -Be 'pg04 StandBy-Voter, pg05 StandBy-Voter, pg03 Voter-Spare'
         }
@@ -150,9 +150,9 @@ Describe 'Get-PgRolePlan, on paper' {
     Context 'How it looks' {
         It 'shows the changes, every member with its reason, and warnings' {
             $text = $lost | ConvertFrom-Json | Get-PgRolePlan | Out-String -Width 200
-            $text | Should -Match '3 voters and 3 stand-bys, Strict: 2 changes'
+            $text | Should -Match '3 voters and 3 non-voting standbys, Strict: 2 changes'
             $text | Should -Match '(?m)^\s*1 pg04\s+StandBy -> Voter\s+only 2 of 3 requested voters'
-            $text | Should -Match '(?m)^pg05\s+StandBy\s+True\s+0\s+is a stand-by already; no voter'
+            $text | Should -Match '(?m)^pg05\s+StandBy\s+True\s+0\s+is a non-voting standby already; no voter'
             $text = $three | Get-PgRolePlan -Handover pg01 | Out-String -Width 200
             $text | Should -Match 'pg01 hands over, Strict: 1 change\r?\n'
             $text | Should -Match 'Warning: pg01 stays a voter'

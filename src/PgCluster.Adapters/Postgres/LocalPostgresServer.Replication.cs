@@ -105,7 +105,7 @@ internal sealed partial class LocalPostgresServer
             if (running is { } primary && !File.Exists(InData(StandbySignal)))
             {
                 throw Unavailable(string.Create(
-                    CultureInfo.InvariantCulture, $"runs as a primary (postmaster {primary.Pid}), so it cannot follow {upstream.Name}: stop it first"));
+                    CultureInfo.InvariantCulture, $"runs as a primary (postmaster {primary.Pid}), so it cannot replicate from {upstream.Name}: stop it first"));
             }
 
             var changed = EditAutoConf_NeedsGate(conf => SetUpstream(conf, upstream, inForce));

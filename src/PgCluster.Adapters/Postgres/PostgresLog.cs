@@ -14,7 +14,7 @@ internal static partial class PostgresLog
     [LoggerMessage(3002, LogLevel.Information, "PostgreSQL of {Node} promoted to timeline {Timeline} after {ElapsedMs} ms")]
     internal static partial void Promoted(ILogger logger, string node, int timeline, long elapsedMs);
 
-    [LoggerMessage(3003, LogLevel.Information, "PostgreSQL of {Node} follows {Upstream} at {Host}:{Port}")]
+    [LoggerMessage(3003, LogLevel.Information, "PostgreSQL of {Node} replicates from {Upstream} at {Host}:{Port}")]
     internal static partial void Follows(ILogger logger, string node, string upstream, string host, int port);
 
     [LoggerMessage(3004, LogLevel.Information, "PostgreSQL of {Node} has synchronous_standby_names '{Value}'")]

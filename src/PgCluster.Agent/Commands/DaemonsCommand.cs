@@ -38,7 +38,7 @@ internal static class DaemonsCommand
     {
         var names = new Argument<string[]>("name") { Description = "The daemons; all when none is named.", Arity = ArgumentArity.ZeroOrMore };
         var drain = UpToADay("--drain-timeout", "How long streams of an old process may go on; agent.drain_timeout when not given.");
-        var command = new Command("upgrade", "Has daemons followed by new processes of the installed program, one by one, the primary's agent last.") { names, drain, OperationCommand.Why, OperationCommand.DryRun };
+        var command = new Command("upgrade", "Replaces daemons by new processes of the installed program, one by one, the primary's agent last.") { names, drain, OperationCommand.Why, OperationCommand.DryRun };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

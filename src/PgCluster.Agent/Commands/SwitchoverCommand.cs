@@ -61,7 +61,7 @@ internal static class SwitchoverCommand
         var truncate = new Option<bool>("--truncate-target") { Description = "Empty tables of the target that hold rows." };
         var verify = new Option<SwitchoverVerify>("--verify") { Description = "What is compared before the flip.", DefaultValueFactory = _ => SwitchoverVerify.Sample };
         var jobs = new Option<int>("--jobs") { Description = "Tables copied at the same time.", DefaultValueFactory = _ => 2 };
-        var noWayBack = new Option<bool>("--no-way-back") { Description = "Let the old database not follow the new one." };
+        var noWayBack = new Option<bool>("--no-way-back") { Description = "Do not replicate from the new database to the old one." };
         var command = new Command("define", "Prepares both databases and remembers what is to be moved.")
         {
             engine, stop, schemas, excluded, copySchema, copyRoles, truncate, verify, jobs, noWayBack,

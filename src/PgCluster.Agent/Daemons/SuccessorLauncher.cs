@@ -23,7 +23,7 @@ internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory d
             // One that has said how it ended may still be at ending.
             if (_started != 0 && directory.Find(own.Now.Name, _started) is not { State: DaemonState.Failed or DaemonState.Rehearsed })
             {
-                throw new PgClusterException(Reason.LockHeld, string.Create(CultureInfo.InvariantCulture, $"pid {_started} is about to follow it already")) { Target = own.Now.Name };
+                throw new PgClusterException(Reason.LockHeld, string.Create(CultureInfo.InvariantCulture, $"pid {_started} is about to replace it already")) { Target = own.Now.Name };
             }
 
             // A session of its own: what ends with this process's does not end with it.
@@ -75,9 +75,9 @@ internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory d
         }
     }
 
-    [LoggerMessage(5211, LogLevel.Information, "Started pid {Pid} to follow this process: {Program}")]
+    [LoggerMessage(5211, LogLevel.Information, "Started pid {Pid} to replace this process: {Program}")]
     private static partial void LogStarted(ILogger logger, int pid, string program);
 
-    [LoggerMessage(5212, LogLevel.Error, "Pid {Pid}, started to follow this process, did not: {Why}")]
+    [LoggerMessage(5212, LogLevel.Error, "Pid {Pid}, started to replace this process, did not: {Why}")]
     private static partial void LogFailed(ILogger logger, int pid, string why);
 }

@@ -31,7 +31,7 @@ public sealed class GetPgRolePlanCommand : AsyncPgCmdlet
     [ValidateRange(1, int.MaxValue)]
     public int Voters { get; set; } = new RoleRequest().Voters;
 
-    /// <summary>How many stand-bys there are to be.</summary>
+    /// <summary>How many non-voting standbys there are to be.</summary>
     [Parameter]
     [ValidateRange(0, int.MaxValue)]
     public int StandBys { get; set; } = new RoleRequest().StandBys;

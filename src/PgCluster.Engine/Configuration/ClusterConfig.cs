@@ -32,7 +32,7 @@ internal sealed record ClusterConfig
     /// <summary>How an agent watches its server.</summary>
     public AgentConfig Agent { get; init; } = new();
 
-    /// <summary>How a proxy follows the primary.</summary>
+    /// <summary>How a proxy tracks the primary.</summary>
     public ProxyConfig Proxy { get; init; } = new();
 
     /// <summary>The leader's lease.</summary>

@@ -92,15 +92,15 @@ internal static class ConfigSchema
             { "handover_on_stop", TrueOrFalse, a => a.HandoverOnStop, (a, v) => a with { HandoverOnStop = v },
                 "True when an agent that is asked to stop gives its node's role to another node first, the primary's too." },
             { "handoff_directory", OptionalPath, a => a.HandoffDirectory, (a, v) => a with { HandoffDirectory = v },
-                "Directory in which a daemon gives its sockets and state to the one that follows it; empty for none." },
+                "Directory in which a daemon gives its sockets and state to its successor; empty for none." },
             { "drain_timeout", Duration(), a => a.DrainTimeout, (a, v) => a with { DrainTimeout = v },
-                "How long open streams go on in a daemon that another one follows." },
+                "How long open streams go on in a daemon that was replaced." },
             { "pgcm_clients", Networks, a => a.PgcmClients, (a, v) => a with { PgcmClients = v },
                 "Addresses and networks that may call at nodes.pgcm; empty for everybody who reaches it." },
             { "key_retry_interval", Duration(), a => a.KeyRetryInterval, (a, v) => a with { KeyRetryInterval = v },
                 "Time before a failed write of the primary's key is tried again." },
         },
-        new TableSection<ProxyConfig>("proxy", "How a proxy follows the primary.", c => c.Proxy, (c, s) => c with { Proxy = s })
+        new TableSection<ProxyConfig>("proxy", "How a proxy tracks the primary.", c => c.Proxy, (c, s) => c with { Proxy = s })
         {
             { "poll_interval", Duration(), p => p.PollInterval, (p, v) => p with { PollInterval = v },
                 "Time between two reads of the primary's key, beside the watch." },
@@ -160,7 +160,7 @@ internal static class ConfigSchema
                 "Budget from the stop of the old primary until the new one is published." },
             { "undo_timeout", Duration(), f => f.UndoTimeout, (f, v) => f with { UndoTimeout = v }, "Budget of all undo together." },
             { "follow_timeout", Duration(), f => f.FollowTimeout, (f, v) => f with { FollowTimeout = v },
-                "Budget of the other nodes to follow the new primary." },
+                "Budget of the other nodes to replicate from the new primary." },
             { "max_lag", Size, f => f.MaxLag, (f, v) => f with { MaxLag = v },
                 "WAL a target may lag behind before a planned failover refuses." },
             { "blocker_age", Duration(), f => f.BlockerAge, (f, v) => f with { BlockerAge = v },
@@ -194,7 +194,7 @@ internal static class ConfigSchema
             { "max_lag", Size, s => s.MaxLag, (s, v) => s with { MaxLag = v },
                 "WAL a standby may lag behind when commits begin to wait for it." },
         },
-        new TableSection<RolesConfig>("roles", "How many nodes vote and stream; followed by the leader unless synchronous.mode is manual.",
+        new TableSection<RolesConfig>("roles", "How many nodes vote and stream; kept so by the leader unless synchronous.mode is manual.",
             c => c.Roles, (c, s) => c with { Roles = s })
         {
             { "voters", Integer("nodes", 1, 100), r => r.Voters, (r, v) => r with { Voters = v },
@@ -202,7 +202,7 @@ internal static class ConfigSchema
             { "standbys", Integer("nodes", 0, 100), r => r.Standbys, (r, v) => r with { Standbys = v },
                 "How many nodes are to stream besides, without a commit waiting for them." },
             { "adjustment_interval", Duration(OneSecond), r => r.AdjustmentInterval, (r, v) => r with { AdjustmentInterval = v },
-                "Time between two adjustments; a node that comes, goes, fails or is well again is followed at once." },
+                "Time between two adjustments; a node that comes, goes, fails or is well again is acted on at once." },
             { "hook", CommandLine, r => r.Hook, (r, v) => r with { Hook = v },
                 "A program with its arguments that the leader runs after every adjustment, with the plan as JSON on standard input; empty for none." },
             { "hook_timeout", Duration(), r => r.HookTimeout, (r, v) => r with { HookTimeout = v },

@@ -36,7 +36,7 @@ internal sealed record FailoverConfig
     /// <summary>Budget of all undo together.</summary>
     public TimeSpan UndoTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>Budget of the other nodes to follow the new primary.</summary>
+    /// <summary>Budget of the other nodes to replicate from the new primary.</summary>
     public TimeSpan FollowTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Bytes of WAL a target may lag behind before a planned failover refuses.</summary>

@@ -39,7 +39,7 @@ internal sealed record PoolerConfig
     public string TemplateFile { get; init; } = "/etc/pgbouncer/pgbouncer.ini.template";
 }
 
-/// <summary>How a proxy follows the primary.</summary>
+/// <summary>How a proxy tracks the primary.</summary>
 internal sealed record ProxyConfig
 {
     /// <summary>Time between two reads of the primary's key, beside the watch.</summary>

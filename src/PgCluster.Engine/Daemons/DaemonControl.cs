@@ -12,7 +12,7 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan ToAnswer = TimeSpan.FromSeconds(5);
 
-    /// <summary>Lets a daemon start one that follows it, or shows that it could.</summary>
+    /// <summary>Lets a daemon start its successor, or shows that it could.</summary>
     /// <param name="order">Upgrade or rehearse.</param>
     /// <returns>The process that was started: <see cref="DaemonState.Running"/> after an upgrade, <see cref="DaemonState.Rehearsed"/> after a rehearsal.</returns>
     /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: it came to nothing, and the daemon goes on.</exception>
@@ -29,7 +29,7 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
             if (others.FirstOrDefault(d => d.StartedBy == daemon.Pid && d.State is DaemonState.Running or DaemonState.Failed or DaemonState.Rehearsed) is { } successor)
             {
                 return successor.State == wanted ? successor : throw new PgClusterException(
-                    Reason.PlanStale, string.Create(CultureInfo.InvariantCulture, $"pid {successor.Pid}, started to follow {daemon.Name}, ended: {successor.Error ?? $"it is {successor.State}"}")) { Target = daemon.Name };
+                    Reason.PlanStale, string.Create(CultureInfo.InvariantCulture, $"pid {successor.Pid}, started to replace {daemon.Name}, ended: {successor.Error ?? $"it is {successor.State}"}")) { Target = daemon.Name };
             }
 
             // A service manager that was not told of the successor has started one more, which has followed that.
@@ -124,5 +124,5 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
 
     private async Task<SeenDaemon> FindAsync(ClusterDaemon daemon, CancellationToken cancellationToken) =>
         (await observer.ObserveAsync(cancellationToken).ConfigureAwait(false)).AtWork.FirstOrDefault(s => s.Daemon.IsSameProcessAs(daemon))
-        ?? throw new PgClusterException(Reason.PlanStale, string.Create(CultureInfo.InvariantCulture, $"pid {daemon.Pid} on {daemon.Machine} is not at work as {daemon.Name} any more")) { Target = daemon.Name };
+        ?? throw new PgClusterException(Reason.PlanStale, string.Create(CultureInfo.InvariantCulture, $"pid {daemon.Pid} on {daemon.Machine} is not running as {daemon.Name} any more")) { Target = daemon.Name };
 }

@@ -5,7 +5,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Daemons;
 
 /// <summary>
-/// Decides which daemons are followed by new processes, and in which order: every one is rehearsed before the first is followed; proxies and observers come first, then the agents of standbys, and the primary's
+/// Decides which daemons are replaced by new processes, and in which order: every one is rehearsed before the first is replaced; proxies and observers come first, then the agents of standbys, and the primary's
 /// last, when everything else has shown that the new version works. Pure.
 /// </summary>
 internal static class DaemonUpgradeChecks
@@ -23,7 +23,7 @@ internal static class DaemonUpgradeChecks
                 "OneOfEach", CheckStatus.Failed, $"{same.Key} runs on {string.Join(" and ", same.Select(d => $"{d.Machine} (pid {d.Pid})"))}", "end the one that is not meant to be", Reason.PreflightFailed)),
             .. chosen.Select(Followable),
             .. census.Alive.Where(d => d.State != DaemonState.Running && chosen.Any(c => c.Name == d.Name)).Select(d => new PreflightCheck(
-                "NoneAtIt", CheckStatus.Failed, $"pid {d.Pid} of {d.Name} is {d.State}", "wait until it has ended or is at work: Get-PgDaemon shows it", Reason.LockHeld)),
+                "NoneAtIt", CheckStatus.Failed, $"pid {d.Pid} of {d.Name} is {d.State}", "wait until it has ended or is running: Get-PgDaemon shows it", Reason.LockHeld)),
         ];
         return (view.Judged("upgrade", checks) with { Node = chosen.Length == 0 ? null : string.Join(",", chosen.Select(d => d.Name)) }, chosen);
     }
@@ -33,10 +33,10 @@ internal static class DaemonUpgradeChecks
         census.AtWork.Select(s => s.Daemon).Where(d => request.Names is null || request.Names.Contains(d.Name, StringComparer.OrdinalIgnoreCase));
 
     private static IEnumerable<PreflightCheck> Unknown(DaemonList census, DaemonUpgradeRequest request) => (request.Names ?? []).Where(name => census.AtWork.All(s => !string.Equals(s.Daemon.Name, name, StringComparison.OrdinalIgnoreCase))).Select(name => new PreflightCheck(
-        "DaemonKnown", CheckStatus.Failed, $"no daemon {name} is at work; there are {string.Join(", ", census.AtWork.Select(s => s.Daemon.Name))}", "name one of these, or start it", Reason.InvalidArgument));
+        "DaemonKnown", CheckStatus.Failed, $"no daemon {name} is running; there are {string.Join(", ", census.AtWork.Select(s => s.Daemon.Name))}", "name one of these, or start it", Reason.InvalidArgument));
 
     private static PreflightCheck Followable(ClusterDaemon daemon) => daemon.CanBeFollowed
-        ? new("CanBeFollowed", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{daemon.Name} on {daemon.Machine} (pid {daemon.Pid}, {daemon.Version}) is followed by {daemon.Program}"))
+        ? new("CanBeFollowed", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{daemon.Name} on {daemon.Machine} (pid {daemon.Pid}, {daemon.Version}) is replaced by {daemon.Program}"))
         : new("CanBeFollowed", CheckStatus.Failed, $"{daemon.Name} on {daemon.Machine} gives its sockets to nobody: agent.handoff_directory is empty there",
             "set it and restart the daemon once, or leave it out", Reason.NotSupportedHere);
 

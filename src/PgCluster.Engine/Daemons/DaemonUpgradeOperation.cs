@@ -69,7 +69,7 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
         var sighting = await FindAsync(name, cancellationToken).ConfigureAwait(false);
         _old[name] = sighting.Daemon;
         var successor = await Control.StartSuccessorAsync(sighting, new DaemonOrder(DaemonOrderKind.Upgrade, request.DrainTimeout), cancellationToken).ConfigureAwait(false);
-        return string.Create(CultureInfo.InvariantCulture, $"pid {successor.Pid} ({successor.Version}) is at work in the place of pid {sighting.Daemon.Pid} ({sighting.Daemon.Version}), {successor.TakeoverMs:0} ms after its turn began");
+        return string.Create(CultureInfo.InvariantCulture, $"pid {successor.Pid} ({successor.Version}) runs in the place of pid {sighting.Daemon.Pid} ({sighting.Daemon.Version}), {successor.TakeoverMs:0} ms after its turn began");
     }
 
     private async Task<string> DrainAsync(string name, CancellationToken cancellationToken)
@@ -83,6 +83,6 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
     {
         var found = (await Daemons.ObserveAsync(cancellationToken).ConfigureAwait(false)).AtWork.Where(s => s.Daemon.Name == name).ToArray();
         return found is [var one] ? one : throw new PgClusterException(
-            Reason.PlanStale, found.Length == 0 ? $"no daemon {name} is at work now" : $"{found.Length} daemons {name} are at work now") { Target = name };
+            Reason.PlanStale, found.Length == 0 ? $"no daemon {name} is running now" : $"{found.Length} daemons {name} are running now") { Target = name };
     }
 }

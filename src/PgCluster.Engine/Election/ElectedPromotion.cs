@@ -20,9 +20,9 @@ internal sealed class ElectedPromotion(
 
     private readonly List<StepReport> _steps = [];
 
-    /// <summary>Runs it, and returns what the history is to say. Null when the leadership was not to be had any more; nothing was changed then.</summary>
+    /// <summary>Runs it, and returns what the history is to say. Null when the leadership was not available any more; nothing was changed then.</summary>
     /// <param name="ballot">The election that this node has won.</param>
-    /// <param name="takeAndPromote">Takes the leadership, promotes and publishes; null when it was not to be had.</param>
+    /// <param name="takeAndPromote">Takes the leadership, promotes and publishes; null when it was not available.</param>
     public async Task<OperationReport?> RunAsync(ElectionBallot ballot, Func<ElectionBallot, OperationDecision, Task<Promotion?>> takeAndPromote)
     {
         var lost = ballot.LastLeader!;

@@ -286,7 +286,7 @@ internal static class FailoverChecks
     /// <summary>Whether each pooler would follow: its clients are held up until it does.</summary>
     internal static IEnumerable<PreflightCheck> Proxies(ClusterView view, bool forced, FailoverRequest request) => PoolersInUse(view).Where(p => !p.Pooler.IsPgcm).SelectMany(p => p switch
     {
-        { Proxy: null } => [new PreflightCheck("ProxyAlive", CheckStatus.Failed, $"no proxy follows the primary for pooler {p.Name}", $"start pgcluster proxy --pooler {p.Name}", Reason.PoolerUnreachable)],
+        { Proxy: null } => [new PreflightCheck("ProxyAlive", CheckStatus.Failed, $"no proxy tracks the primary for pooler {p.Name}", $"start pgcluster proxy --pooler {p.Name}", Reason.PoolerUnreachable)],
         { Proxy: { } proxy } when (proxy.Mistake ?? proxy.Error) is { } why => [new PreflightCheck("PoolerFollows", forced || request.Force ? CheckStatus.Warning : CheckStatus.Failed,
             $"pooler {p.Name} would not lead to the new primary: {why}", "correct this first: its proxy looks again every second. -Force goes on, and lets the clients of this pooler wait", Reason.InvalidConfiguration)],
         _ => Enumerable.Empty<PreflightCheck>(),

@@ -134,7 +134,7 @@ internal static class Checkup
                     new("StandbyStreams", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{node.Name} streams from {status.Upstream ?? "its primary"} on timeline {status.Timeline}, {status.LagBytes ?? 0} bytes behind")),
                 (NodeState.Running, NodeRole.Standby) => new("StandbyStreams", CheckStatus.Failed,
                     string.Create(CultureInfo.InvariantCulture, $"{node.Name} streams on timeline {status.Timeline}, the primary writes timeline {primary.Node.Timeline}"),
-                    "it follows somebody else: its agent repairs it, or see its log", Reason.PostgresUnavailable),
+                    "it replicates from another node: its agent repairs it, or see its log", Reason.PostgresUnavailable),
                 (NodeState.Running, NodeRole.Primary) => new("StandbyStreams", CheckStatus.Failed, $"{node.Name} is no standby: {status.Evidence}", "stop it, unless it leads", Reason.SplitBrain),
                 _ => new("StandbyStreams", CheckStatus.Failed, $"{node.Name} is {status.State}: {status.Evidence}", "its agent repairs it; if it does not within a minute, see the agent's log and the server's", Reason.PostgresUnavailable),
             };
@@ -196,7 +196,7 @@ internal static class Checkup
         {
             yield return new("Clock", CheckStatus.Warning,
                 string.Create(CultureInfo.InvariantCulture, $"the clock of {node} is at least {offset.Duration().TotalSeconds:0.0} s {(offset > TimeSpan.Zero ? "ahead of" : "behind")} this machine's"),
-                "let both follow the same time servers: histories and logs are read side by side");
+                "let both use the same time servers: histories and logs are read side by side");
         }
 
         if (off.Length == 0 && facts.ClockOffsets.Count > 0)
@@ -296,7 +296,7 @@ internal static class Checkup
         foreach (var obstacle in fixedInPlace)
         {
             yield return new("CanBeCopied", CheckStatus.Warning, $"no agent can make a new copy for {string.Join(", ", obstacle)}: {obstacle.Key}",
-                "a node that neither follows nor can be rewound waits for a person until that is done");
+                "a node that can neither replicate nor be rewound waits for a person until that is done");
         }
 
         if (answering.Length > 0 && fixedInPlace.Count == 0)

@@ -4,7 +4,7 @@ using PgCluster.Engine.Configuration;
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// Turns what the observers wrote into a verdict on each node. A voter is who has looked within health.observer_timeout; a healthy vote is a success within
+/// Turns what the observers wrote into a verdict on each node. An observer has a vote when it has reported within health.observer_timeout; a healthy vote is a success within
 /// health.failover_timeout; a node is healthy with as many of these as the rule asks of all voters, also of those that do not know the node.
 /// </summary>
 internal static class HealthConsensus

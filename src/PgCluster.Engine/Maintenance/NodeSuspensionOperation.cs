@@ -161,7 +161,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             await RefuseInServiceAsync("another node had its role", cancellationToken).ConfigureAwait(false);
             if (await Store.GetRolesAsync(cancellationToken).ConfigureAwait(false) is { } record && record.Of(request.Node) == MemberRole.Spare)
             {
-                return $"voters are {Those(record, MemberRole.Voter)}, stand-bys {Those(record, MemberRole.StandBy)}";
+                return $"voters are {Those(record, MemberRole.Voter)}, non-voting standbys {Those(record, MemberRole.StandBy)}";
             }
 
             await Task.Delay(BetweenLooks, Time, cancellationToken).ConfigureAwait(false);

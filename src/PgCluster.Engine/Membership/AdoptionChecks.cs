@@ -96,7 +96,7 @@ internal static class AdoptionChecks
             ? new("NoCascade", CheckStatus.Passed, "every standby streams from the primary itself")
             : new("NoCascade", CheckStatus.Warning,
                 $"{string.Join(", ", cascaded.Select(n => $"{n.Name} streams from {n.Survey!.Server.UpstreamAddress}"))} and not from the primary: from now on every node streams from {primary!.Name} itself",
-                "see that the primary and its network can feed them all, or take these nodes out of the configuration: then nobody changes whom they follow");
+                "see that the primary and its network can feed them all, or take these nodes out of the configuration: then nobody changes where they replicate from");
     }
 
     private static string AddressOf(NodeConfig node) => $"{node.Host}:{node.Port.ToString(CultureInfo.InvariantCulture)}";
@@ -125,7 +125,7 @@ internal static class AdoptionChecks
         var running = facts.Nodes.Where(n => n.Survey is { VersionNumber: > 0 }).Select(n => (n.Name, Survey: n.Survey!)).ToArray();
         foreach (var (name, survey) in running.Where(n => n.Survey.Server.CopyObstacle is not null).Select(n => (n.Name, n.Survey)))
         {
-            yield return new("CanBeCopied", CheckStatus.Warning, $"no agent can make a new copy for {name}: {survey.Server.CopyObstacle}", "a node that neither follows nor can be rewound waits for a person then");
+            yield return new("CanBeCopied", CheckStatus.Warning, $"no agent can make a new copy for {name}: {survey.Server.CopyObstacle}", "a node that can neither replicate nor be rewound waits for a person then");
         }
 
         foreach (var rights in running.Where(n => n.Survey.MissingRights is { Count: > 0 }).ToLookup(n => string.Join(", ", n.Survey.MissingRights!), n => n.Name))

@@ -77,7 +77,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
         if (await SettleAsync(operation.Id, cancellationToken).ConfigureAwait(false) != NodeAction.Start)
         {
-            throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} was decided for its target: {Name} follows it") { Target = Name };
+            throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} was decided for its target: {Name} replicates from it") { Target = Name };
         }
     }
 
@@ -114,7 +114,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             using var budget = new CancellationTokenSource(_node.Config.Failover.FollowTimeout, _node.Time);
             await _node.Server.FollowAsync(await WithSlotAsync(upstream, budget.Token).ConfigureAwait(false), budget.Token).ConfigureAwait(false);
             _node.Intend(i => i.Settle());
-            await _node.Lease.ReleaseAsync($"it follows {upstream.Name}", cancellationToken).ConfigureAwait(false);
+            await _node.Lease.ReleaseAsync($"it replicates from {upstream.Name}", cancellationToken).ConfigureAwait(false);
         }
 
         await UntilStreamingAsync(upstream, timeline, cancellationToken).ConfigureAwait(false);
@@ -355,7 +355,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         else
         {
             await _node.Server.FollowAsync(await WithSlotAsync(_node.UpstreamOf(decision.Target), cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
-            await _node.Lease.ReleaseAsync($"it follows {decision.Target}", cancellationToken).ConfigureAwait(false);
+            await _node.Lease.ReleaseAsync($"it replicates from {decision.Target}", cancellationToken).ConfigureAwait(false);
         }
 
         _node.Intend(i => i.Settle());

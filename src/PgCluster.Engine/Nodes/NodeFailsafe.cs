@@ -5,7 +5,7 @@ namespace PgCluster.Engine.Nodes;
 
 /// <summary>
 /// leader.failsafe: a leader that has lost the store asks every other agent whether it knows no other leader. Who says so promises that it neither votes nor is elected for the
-/// length of a lease, so that the store's silence, or the end of a lease in it, makes nobody else the leader meanwhile. One that does not answer is a no. Without the rule a leader asks where the store is
+/// length of a lease, so that the store's silence, or the end of a lease in it, makes nobody else the leader meanwhile. An agent that does not answer counts as a refusal. Without the rule a leader asks where the store is
 /// full: it answers, nobody can be elected in it, and a primary that stopped would be down until somebody made room.
 /// </summary>
 internal sealed class NodeFailsafe

@@ -26,7 +26,7 @@ internal static partial class NodeLog
     [LoggerMessage(2007, LogLevel.Information, "Starting PostgreSQL as a {Role}")]
     public static partial void StartingServer(ILogger logger, NodeRole role);
 
-    [LoggerMessage(2008, LogLevel.Error, "This server cannot follow {Primary}: {Why}")]
+    [LoggerMessage(2008, LogLevel.Error, "This server cannot replicate from {Primary}: {Why}")]
     public static partial void NeedsRepair(ILogger logger, string primary, string why);
 
     [LoggerMessage(2009, LogLevel.Warning, "{Reason}: {Message}")]

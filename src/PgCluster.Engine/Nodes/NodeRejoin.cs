@@ -33,7 +33,7 @@ internal sealed class NodeRejoin(NodeContext node)
         if (plan.Method == RejoinMethod.Impossible)
         {
             NodeLog.NeedsRepair(node.Logger, leader.Name, plan.Why);
-            node.LastFailure = $"it cannot follow {leader.Name}: {plan.Why}";
+            node.LastFailure = $"it cannot replicate from {leader.Name}: {plan.Why}";
             Record(plan, plan.Method, situation.Leader!, began);
             return;
         }

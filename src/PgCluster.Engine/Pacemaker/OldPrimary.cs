@@ -73,7 +73,7 @@ internal sealed class OldPrimary(PacemakerContext node)
             var plan = RejoinRule.Decide(await node.Server.InspectAsync(upstream, cancellationToken).ConfigureAwait(false), new RejoinOptions());
             if (plan.Method != RejoinMethod.Follow)
             {
-                throw new PgClusterException(Reason.NodeNeeded, $"{node.Self.Name} cannot just follow {upstream.Name}: {plan.Why}; Repair-PgClusterNode brings it back") { Target = node.Self.Name };
+                throw new PgClusterException(Reason.NodeNeeded, $"{node.Self.Name} cannot simply replicate from {upstream.Name}: {plan.Why}; Repair-PgClusterNode brings it back") { Target = node.Self.Name };
             }
 
             _owesRefresh = true;

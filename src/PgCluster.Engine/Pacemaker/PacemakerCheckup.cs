@@ -72,7 +72,7 @@ internal static class PacemakerCheckup
 
         if (view.Nodes.FirstOrDefault(n => n.Name == node)?.Node.Suspended is { } suspended)
         {
-            yield return new("InService", CheckStatus.Failed, $"{node} is out of service, so that Pacemaker would not start its server: {suspended}", $"Resume-PgClusterNode {node} first: the repair ends with the server at work", Reason.PreflightFailed);
+            yield return new("InService", CheckStatus.Failed, $"{node} is out of service, so that Pacemaker would not start its server: {suspended}", $"Resume-PgClusterNode {node} first: the repair ends with the server running", Reason.PreflightFailed);
         }
         else if (view.Pacemaker?.Of(node) is { InStandby: true })
         {

@@ -43,13 +43,13 @@ internal sealed class RoleCount
     /// <summary>The order for another voter.</summary>
     public NodePreference VoterPreference => NodePreference.Spreading(_voterDomains.Keys);
 
-    /// <summary>The order for another stand-by.</summary>
+    /// <summary>The order for another non-voting standby.</summary>
     public NodePreference StandByPreference => NodePreference.Spreading(_standByDomains.Keys);
 
     /// <summary>How many voters share a member's failure domain, itself among them.</summary>
     public int VotersBeside(RoleMember member) => Beside(_voterDomains, member);
 
-    /// <summary>How many stand-bys share a member's failure domain, itself among them.</summary>
+    /// <summary>How many non-voting standbys share a member's failure domain, itself among them.</summary>
     public int StandBysBeside(RoleMember member) => Beside(_standByDomains, member);
 
     /// <summary>True when nothing but its health speaks against a member as a voter.</summary>
@@ -58,7 +58,7 @@ internal sealed class RoleCount
     /// <summary>True for a voter that is of use. The primary is one whatever is said of it: it has every commit.</summary>
     public static bool CountsAsVoter(RoleMember member) => member is { Role: MemberRole.Voter, IsOnline: true } && (member.IsPrimary || MayVote(member));
 
-    /// <summary>True for a stand-by that is of use.</summary>
+    /// <summary>True for a non-voting standby that is of use.</summary>
     public static bool CountsAsStandBy(RoleMember member) => member is { Role: MemberRole.StandBy, IsOnline: true, Suspended: null };
 
     // A member without a domain shares none, and is one of its own.

@@ -47,7 +47,7 @@ internal static class RolePlanner
         {
             _request = request;
             Check(request.Voters >= 1, "at least one voter is needed, the primary");
-            Check(request.StandBys >= 0, "there cannot be fewer than no stand-bys");
+            Check(request.StandBys >= 0, "the number of non-voting standbys cannot be negative");
             Check(request.MaxSteps >= 1, "a plan may have one change at least");
             _places = new Dictionary<string, int>(members.Count, StringComparer.Ordinal);
             for (var i = 0; i < members.Count; i++)
@@ -209,7 +209,7 @@ internal static class RolePlanner
             return true;
         }
 
-        /// <summary>A voter that ends as a stand-by goes there at once: between the two it would stop streaming only to begin again.</summary>
+        /// <summary>A voter that ends as a non-voting standby goes there at once: between the two it would stop streaming only to begin again.</summary>
         private void Join()
         {
             for (var i = 0; i < _changes.Count; i++)
@@ -253,7 +253,7 @@ internal static class RolePlanner
 
             if (!member.IsOnline)
             {
-                return member.Role == MemberRole.StandBy ? "is offline, and stays a stand-by because nobody can take its place" : "is offline";
+                return member.Role == MemberRole.StandBy ? "is offline, and stays a non-voting standby because nobody can take its place" : "is offline";
             }
 
             if (member.Suspended is { } suspended)
@@ -265,8 +265,8 @@ internal static class RolePlanner
                 : RoleRule.IsTooSmall(_after, _request) ? RoleRule.TooSmall(_after.Length, _request)
                 : After(MemberRole.Voter, member) ?? Enough(census.Voters, "voters");
             return member.Role == MemberRole.StandBy
-                ? $"is a stand-by already; no voter: {voter}"
-                : $"no voter: {voter}; no stand-by: {(RoleRule.IsTooSmall(_after, _request) ? "its primary is alone" : After(MemberRole.StandBy, member) ?? Enough(census.StandBys, "stand-bys"))}";
+                ? $"is a non-voting standby already; no voter: {voter}"
+                : $"no voter: {voter}; no non-voting standby: {(RoleRule.IsTooSmall(_after, _request) ? "its primary is alone" : After(MemberRole.StandBy, member) ?? Enough(census.StandBys, "non-voting standbys"))}";
         }
 
         /// <summary>What put the last one that was given this role before a member that could have had it; null when it was given to nobody.</summary>

@@ -4,7 +4,7 @@ namespace PgCluster.Engine.Roles;
 
 /// <summary>
 /// The rules of the roles, one change at a time: what a member that starts takes for itself, what one that leaves hands over and to whom, and what the primary's side changes next
-/// so that there are as many voters and stand-bys as asked for, spread over the failure domains.
+/// so that there are as many voters and non-voting standbys as asked for, spread over the failure domains.
 /// </summary>
 /// <remarks>
 /// <para>Make before break: a voter is added before another leaves, and one that is offline or barred leaves after its place was taken. The primary is never demoted.</para>
@@ -13,7 +13,7 @@ namespace PgCluster.Engine.Roles;
 /// that has the most, the primary counted. So the domains that have a voter become more and never fewer, until there are as many as voters asked for.
 /// </para>
 /// <para>
-/// A member marked no_failover is no voter, however few there are: an election needs the votes of the voters, and a commit that only it has could not be saved. It may be a stand-by. A suspended one
+/// A member marked no_failover is no voter, however few there are: an election needs the votes of the voters, and a commit that only it has could not be saved. It may be a non-voting standby. A suspended one
 /// is no voter either, counts for nothing, and keeps whatever else it has: it is out of service for a while, and asked for nothing. One that hands over keeps nothing. Weight and name move nobody who has a role.
 /// </para>
 /// </remarks>
@@ -36,7 +36,7 @@ internal static class RoleRule
 
         var census = new RoleCount(members);
         return census.Voters < request.Voters && RoleCount.MayVote(own) ? new RoleDecision(MemberRole.Voter, [self], TooFew(census.Voters, request.Voters, "voters"))
-            : census.StandBys < request.StandBys || census.Voters < request.Voters ? new RoleDecision(MemberRole.StandBy, [self], TooFew(census.StandBys, request.StandBys, "stand-bys"))
+            : census.StandBys < request.StandBys || census.Voters < request.Voters ? new RoleDecision(MemberRole.StandBy, [self], TooFew(census.StandBys, request.StandBys, "non-voting standbys"))
             : RoleDecision.None;
     }
 
@@ -152,19 +152,19 @@ internal static class RoleRule
         return gone.IsNone ? null : gone with { Degrades = missing };
     }
 
-    /// <summary>Too few stand-bys, too many, or some that are offline and not needed.</summary>
+    /// <summary>Too few non-voting standbys, too many, or some that are offline and not needed.</summary>
     private static RoleDecision StandBys(IReadOnlyList<RoleMember> members, RoleRequest request, RoleCount census, int most) =>
         census.StandBys < request.StandBys
             ? Give(
                 MemberRole.StandBy, members.Where(m => m is { Role: MemberRole.Spare, IsOnline: true, Suspended: null }), census.StandByPreference, most,
-                _ => TooFew(census.StandBys, request.StandBys, "stand-bys"))
+                _ => TooFew(census.StandBys, request.StandBys, "non-voting standbys"))
             : census.StandBys > request.StandBys
                 ? Take(
                     MemberRole.Spare, members.Where(RoleCount.CountsAsStandBy), census.StandBysBeside, most,
-                    m => TooMany(census.StandBys, request.StandBys, "stand-bys", m, census.StandBysBeside(m)))
+                    m => TooMany(census.StandBys, request.StandBys, "non-voting standbys", m, census.StandBysBeside(m)))
                 : Take(
                     MemberRole.Spare, members.Where(m => m is { Role: MemberRole.StandBy, IsOnline: false, Suspended: null }), _ => 0, most,
-                    m => $"{m.Name} is offline, and there are stand-bys enough without it");
+                    m => $"{m.Name} is offline, and there are enough non-voting standbys without it");
 
     /// <summary>What an administrator has against a member as a voter.</summary>
     internal static string Bar(RoleMember member) => member.Suspended is { } suspended ? $"is {suspended}" : "is marked no_failover";

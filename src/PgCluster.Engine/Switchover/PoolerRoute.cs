@@ -130,7 +130,7 @@ internal sealed class PoolerRoute : IClientRoute
 
             if (pooler.IsPgcm)
             {
-                throw new PgClusterException(Reason.ForeignAgent, "pgsql-cluster-manager's agent keeps it, and its proxy follows the primary only") { Target = name };
+                throw new PgClusterException(Reason.ForeignAgent, "pgsql-cluster-manager's agent keeps it, and its proxy tracks the primary only") { Target = name };
             }
         }).ConfigureAwait(false);
         if (_back || (_standing is { State: RedirectState.Active } && _standing.RunId == _redirect.RunId))

@@ -139,7 +139,7 @@ internal sealed class ChangelogEngine(
         return "changes of the target are kept from now on";
     });
 
-    public Task<string> TurnBackAsync(CancellationToken cancellationToken) => Task.FromResult("changes are followed as before");
+    public Task<string> TurnBackAsync(CancellationToken cancellationToken) => Task.FromResult("changes are tracked as before");
 
     public async Task<string> FlowBackAsync(CancellationToken cancellationToken) => await SwitchoverSession.GuardAsync("Removing the flow", async () =>
     {
@@ -205,7 +205,7 @@ internal sealed class ChangelogEngine(
         {
             throw new PgClusterException(
                 Reason.PreflightFailed,
-                $"Changes cannot be followed without a primary key or replica identity index, which these tables of the {side} lack: "
+                $"Changes cannot be tracked without a primary key or replica identity index, which these tables of the {side} lack: "
                 + $"{string.Join(", ", keyless)}. "
                 + "Give them one, or leave them out.");
         }

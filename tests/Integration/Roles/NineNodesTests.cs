@@ -5,7 +5,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Roles;
 
 /// <summary>
-/// Who gets the role of a node that leaves or is lost, with six to nine members. A voter is the primary or a synchronous standby, a stand-by streams and no commit waits for it, a spare does neither by
+/// Who gets the role of a node that leaves or is lost, with six to nine members. A voter is the primary or a synchronous standby, a non-voting standby streams and no commit waits for it, a spare does neither by
 /// its role. Higher weights are preferred here, so that those of the specification stand with the other sign.
 /// </summary>
 [Collection(ManyNodesGroup.Name)]

@@ -30,7 +30,7 @@ public sealed class ProtectedRolesTests(FourProtectedNodesLab lab) : IClassFixtu
                 await lab.WriteThroughAsync("app");
             }
 
-            // Were the stand-by back before it, it would vote in its place.
+            // Were the non-voting standby back before it, it would vote in its place.
             await UntilOfflineAsync(standBy);
         }
 

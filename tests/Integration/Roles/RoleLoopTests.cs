@@ -20,7 +20,7 @@ public sealed class RoleLoopTests(FourNodesLab lab) : IClassFixture<FourNodesLab
         await using var meter = await lab.StartWritersAsync(16);
         using (lab.Lose(lost))
         {
-            await lab.WaitForRolesAsync("the stand-by votes in its place", r => r.Of(standBy) == MemberRole.Voter && r.Of(lost) == MemberRole.Spare);
+            await lab.WaitForRolesAsync("the non-voting standby votes in its place", r => r.Of(standBy) == MemberRole.Voter && r.Of(lost) == MemberRole.Spare);
             await lab.WaitForListAsync(primary, "commits wait for the new voter", l => l.Names(standBy) && !l.Names(lost));
             var entry = (await lab.RoleHistoryAsync())[0];
             Assert.Equal([standBy, lost], entry.Steps.Select(s => s.Node));

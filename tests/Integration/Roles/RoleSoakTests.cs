@@ -8,7 +8,7 @@ using PgCluster.Tests.Integration.Failover;
 namespace PgCluster.Tests.Integration.Roles;
 
 /// <summary>
-/// Seven nodes of which one or two are stopped or killed and come back, again and again: three vote, three are stand-bys and one is a spare each time, all of them stream, and no commit is lost. How long that
+/// Seven nodes of which one or two are stopped or killed and come back, again and again: three vote, three are non-voting standbys and one is a spare each time, all of them stream, and no commit is lost. How long that
 /// takes is in the test's output, and nothing is asserted about it.
 /// </summary>
 [Collection(ManyNodesGroup.Name)]
@@ -39,7 +39,7 @@ public sealed class RoleSoakTests(SevenNodesLab lab) : IClassFixture<SevenNodesL
         Assert.Equal((0L, 0L), (gap.LostCommits, gap.DoubledCommits));
     }
 
-    /// <summary>So many rounds, each of which loses those whom it is about: L is the leader, V another voter, S a stand-by and P the spare.</summary>
+    /// <summary>So many rounds, each of which loses those whom it is about: L is the leader, V another voter, S a non-voting standby and P the spare.</summary>
     private async Task RepeatAsync(int rounds, Func<IReadOnlyList<string>, Task> loseAsync, params string[] whom)
     {
         for (var i = 0; i < rounds; i++)
@@ -106,7 +106,7 @@ public sealed class RoleSoakTests(SevenNodesLab lab) : IClassFixture<SevenNodesL
     {
         await lab.WaitUntilSoundAsync(Budget);
         var primary = await lab.PrimaryAsync();
-        var roles = await lab.WaitForRolesAsync("three vote, three are stand-bys and one is a spare", r => r.Primary == primary && IsAtRest(r, []));
+        var roles = await lab.WaitForRolesAsync("three vote, three are non-voting standbys and one is a spare", r => r.Primary == primary && IsAtRest(r, []));
         await lab.WaitForVotersAsync(primary, [.. roles.Roles.Where(r => r.Value == MemberRole.Voter && r.Key != primary).Select(r => r.Key)]);
         return (primary, roles);
     }

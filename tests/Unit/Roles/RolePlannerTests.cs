@@ -18,7 +18,7 @@ public sealed class RolePlannerTests
     [InlineData("1V 2V 3V-off 4S-off", "", "VVVS")]
     [InlineData("1V 2V 3V 4S 5S-off 6S 7P", "7P-S 5S-P", "VVVSPSS")]
     [InlineData("1V(0) 2V(1) 3V(2) 4S(0) 5S-off(1) 6S(2) 7P(0) 8P(1) 9P(2)", "8P-S 5S-P", "VVVSPSPSP")]
-    // One voter too many becomes a stand-by at once, and never stops streaming in between.
+    // One voter too many becomes a non-voting standby at once, and never stops streaming in between.
     [InlineData("1V 2V 3V 4V", "4V-S", "VVVS")]
     [InlineData("1V 2V 3V 4V 5P", "4V-S 5P-S", "VVVSS")]
     public void Where_a_cluster_ends(string state, string changes, string roles)
@@ -43,7 +43,7 @@ public sealed class RolePlannerTests
     [InlineData("1V 2V 3V", "1", ">2")]
     [InlineData("1V", "1", "")]
     [InlineData("1V 2V 3V", "3", "")]
-    // A stand-by may leave at any time, and a spare has nothing to give.
+    // A non-voting standby may leave at any time, and a spare has nothing to give.
     [InlineData("1V 2V 3V 4S 5P-off", "4", "4S-P")]
     [InlineData("1V 2V 3V 4P", "4", "")]
     public void A_handover(string state, string node, string changes)
@@ -86,22 +86,22 @@ public sealed class RolePlannerTests
     }
 
     [Theory]
-    [InlineData("1V 2V 3V-off 4S(0,15) 5S(0,5) 6S(0,10)", "6", "is a stand-by already; no voter: 5 has weight -5 and it has -10")]
-    [InlineData("1V(0) 2V(1) 3V-off(2) 4S(0) 5S(1) 6S(2)", "4", "is a stand-by already; no voter: 6 is in another failure domain than 0")]
-    [InlineData("1V 2V 3P 4P", "4", "only 0 of 3 requested stand-bys")]
-    [InlineData("1V 2V 3V 4S 5S 6S 7P", "7", "no voter: the 3 voters that there are stay; no stand-by: the 3 stand-bys that there are stay")]
-    [InlineData("1V 2V 3V 4S 5S 6P 7P", "7", "no voter: the 3 voters that there are stay; no stand-by: 6 goes before it by name")]
-    [InlineData("1V 2P", "2", "no voter: 2 members are too few for 3 voters: ask for 2 voters and each is one; no stand-by: its primary is alone")]
-    [InlineData("1V 2V 3S-never", "3", "is a stand-by already; no voter: is marked no_failover")]
+    [InlineData("1V 2V 3V-off 4S(0,15) 5S(0,5) 6S(0,10)", "6", "is a non-voting standby already; no voter: 5 has weight -5 and it has -10")]
+    [InlineData("1V(0) 2V(1) 3V-off(2) 4S(0) 5S(1) 6S(2)", "4", "is a non-voting standby already; no voter: 6 is in another failure domain than 0")]
+    [InlineData("1V 2V 3P 4P", "4", "only 0 of 3 requested non-voting standbys")]
+    [InlineData("1V 2V 3V 4S 5S 6S 7P", "7", "no voter: the 3 voters that there are stay; no non-voting standby: the 3 non-voting standbys that there are stay")]
+    [InlineData("1V 2V 3V 4S 5S 6P 7P", "7", "no voter: the 3 voters that there are stay; no non-voting standby: 6 goes before it by name")]
+    [InlineData("1V 2P", "2", "no voter: 2 members are too few for 3 voters: ask for 2 voters and each is one; no non-voting standby: its primary is alone")]
+    [InlineData("1V 2V 3S-never", "3", "is a non-voting standby already; no voter: is marked no_failover")]
     [InlineData("1V 2V 3P-away", "3", "is suspended by ann@db: a new disk")]
     [InlineData("1V 2V 3P-off", "3", "is offline")]
-    [InlineData("1V 2V 3S-off", "3", "is offline, and stays a stand-by because nobody can take its place")]
+    [InlineData("1V 2V 3S-off", "3", "is offline, and stays a non-voting standby because nobody can take its place")]
     [InlineData("1V 2V 3V-off", "3", "is offline, and stays a voter because nobody can take its place")]
     [InlineData("1V 2V 3V-off", "2", "is a voter already")]
     [InlineData("1V 2V 3V-off", "1", "is the primary")]
     [InlineData("1V 2V 3V-never 4S", "3", "3 is marked no_failover, so that no commit may wait for it")]
     [InlineData("1V(0,8) 2V(0,7) 3V(0,6) 4S(0) 5S(0) 6S(1)", "6", "failure domain 1 has no voter, and another has two")]
-    [InlineData("1V(0,8) 2V(0,7) 3V(0,6) 4S(0) 5S(0) 6S(1)", "2", "there are 4 voters and 3 are asked for; 3 of them are in failure domain 0; only 2 of 3 requested stand-bys")]
+    [InlineData("1V(0,8) 2V(0,7) 3V(0,6) 4S(0) 5S(0) 6S(1)", "2", "there are 4 voters and 3 are asked for; 3 of them are in failure domain 0; only 2 of 3 requested non-voting standbys")]
     public void Every_member_has_its_reason(string state, string node, string why) =>
         Assert.Equal(why, RolePlanner.Balance(Roster.Parse(state), Request).Members.Single(m => m.Node == node).Why);
 
