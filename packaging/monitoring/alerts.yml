@@ -84,6 +84,14 @@ groups:
           summary: WAL of {{ $labels.node }} of {{ $labels.cluster }} waits for the archiver
           description: Check archive_command. Above failover.max_archive_backlog a planned failover is refused.
 
+      - alert: PgClusterCertificateEnds
+        expr: pgcluster_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: A certificate of {{ $labels.cluster }} ends within 30 days, or cannot be used
+          description: Test-PgCluster -Detailed names the file. New-PgClusterCertificate -Force renews it.
+
       - alert: PgClusterConfigurationsDiffer
         expr: min by (cluster) (pgcluster_config_hash) != max by (cluster) (pgcluster_config_hash)
         for: 30m

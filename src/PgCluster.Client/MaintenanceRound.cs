@@ -102,7 +102,11 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
             }
             finally
             {
-                await (meter?.DisposeAsync() ?? default).ConfigureAwait(false);
+                if (meter is not null)
+                {
+                    await meter.DisposeAsync().ConfigureAwait(false);
+                }
+
                 if (meter?.LeftBehind is { } table)
                 {
                     Warn($"The table {table} of the measurement could not be dropped.");

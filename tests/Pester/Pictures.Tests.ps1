@@ -54,6 +54,9 @@ Describe 'Monitoring' -Tag Cluster -Skip:$noPromtool {
         $pages = $playground.Servers | ForEach-Object { Invoke-RestMethod ([uri]::new([uri]$_.Http, '/metrics')) }
         $samples = @($pages -split "`n" -match '^pgcluster_') + 'up{job="pgcluster"} 1'
 
+        # Only a cluster with TLS has this one. The clock of promtool begins at 0.
+        $samples += 'pgcluster_certificate_expiry_timestamp_seconds{option="tls.cert_file"} 9000000'
+
         # Replays what the agents say for 40 minutes, with other values for the series that match a key of $Change. Each query must give 1.
         function Assert-Query([hashtable] $Change, [string[]] $Query) {
             $series = foreach ($sample in $samples) {
@@ -96,6 +99,7 @@ Describe 'Monitoring' -Tag Cluster -Skip:$noPromtool {
         @{ Alert = 'StandbyNotStreaming'; Change = @{ '_streaming.*pg03' = 0 } }
         @{ Alert = 'StandbyLags'; Change = @{ '_lag_.*pg03' = 61 } }
         @{ Alert = 'ArchiveBacklog'; Change = @{ '_backlog.*pg01' = 17 } }
+        @{ Alert = 'CertificateEnds'; Change = @{ '_certificate' = 86400 } }
         @{ Alert = 'ConfigurationsDiffer'; Change = @{ '_hash.*pg03' = 1 } }
         @{ Alert = 'NewTimeline'; Change = @{ '_timeline' = '1+0x35 2' } }
     ) {
@@ -198,7 +202,7 @@ Describe 'A report' -Tag Cluster {
     It 'shows a database move' {
         $server = ($playground.Servers | Where-Object Name -EQ (Get-PgCluster).Primary).Uri -replace '/[^/]*$'
         psql -Xq "$server/app" -c 'create database app_next owner app' -c 'create table orders (id int primary key, what text); insert into orders select g, md5(g::text) from generate_series(1, 100000) g'
-        New-PgSwitchover "$server/app" "$server/app_next" -CopySchema | Start-PgSwitchover -ConfigFile $playground.ConfigFile -Limit @{ HelloWindow = 0.5 } -Reason 'new database' -Wait -Confirm:$false |
+        New-PgSwitchover "$server/app" "$server/app_next" -CopySchema | Start-PgSwitchover -Limit @{ HelloWindow = 0.5 } -Reason 'new database' -Wait -Confirm:$false |
             Export-PgClusterReport "$shots/move.html" | Get-Content -Raw | Should -Match '(?s)Database move.*Succeeded.*clients wait.*point of no return.*in charge.*>Preflight<'
     }
 

@@ -97,9 +97,9 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
             return given.Use();
         }
 
-        if (_file is not null)
+        if ((_file ?? (_default is null ? Environment.GetEnvironmentVariable(ClusterConfiguration.FileVariable) : null)) is { Length: > 0 } file)
         {
-            _own = PgClusterSession.Open(_file);
+            _own = PgClusterSession.Open(file);
             return _own.Use();
         }
 

@@ -59,7 +59,8 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
 
     /// <summary>
     /// Adds a step. Its name stands in people's history and scripts, and never changes. A step for a list of nodes or poolers that is
-    /// empty is left out; a step for the whole cluster has the list <c>null</c>.
+    /// empty is left out; a step for the whole cluster has the list <c>null</c>. An undo without an action is only shown: the action
+    /// <paramref name="atEnd"/>, which runs in any case, or the undo of an earlier step does the work.
     /// </summary>
     protected void Step(
         string name, string text, IReadOnlyCollection<string>? nodes, TimeSpan budget, StepAction run,
