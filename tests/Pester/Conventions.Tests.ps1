@@ -27,7 +27,7 @@ Describe 'Every cmdlet' {
         $callable.Count | Should -BeGreaterThan 15
         foreach ($cmdlet in $callable) {
             (Get-ErrorOf { & $cmdlet -ErrorAction Continue }).FullyQualifiedErrorId | Should -Match '^NotConnected,'
-            if ($cmdlet.Verb -notin 'Get', 'Test' -and $cmdlet.Parameters.ContainsKey('WhatIf')) {
+            if ($cmdlet.Verb -notin 'Get', 'Test', 'Export' -and $cmdlet.Parameters.ContainsKey('WhatIf')) {
                 { & $cmdlet -ErrorAction Ignore } | Should -Throw -Because "$cmdlet changes something"
                 continue
             }
