@@ -137,6 +137,9 @@ internal sealed record DatabaseFacts
     /// <summary>Event triggers that are enabled.</summary>
     public IReadOnlyList<string> EventTriggers { get; init; } = [];
 
+    /// <summary>A digest of the verifier of each role that may log in; empty for others than a superuser.</summary>
+    public IReadOnlyDictionary<string, string> Logins { get; init; } = new Dictionary<string, string>();
+
     /// <summary>Triggers of tables that are ENABLE ALWAYS or ENABLE REPLICA, as schema.table.trigger.</summary>
     public IReadOnlyList<string> ReplicaTriggers { get; init; } = [];
 

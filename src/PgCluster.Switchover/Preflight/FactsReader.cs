@@ -110,6 +110,8 @@ internal static class FactsReader
         ORDER BY 1
         """;
 
+    private const string Logins = "SELECT rolname::text, hashtext(concat(rolpassword))::text FROM pg_authid WHERE rolcanlogin";
+
     private const string SchemaNames =
         "SELECT nspname::text FROM pg_namespace WHERE nspname <> 'information_schema' AND nspname NOT LIKE 'pg\\_%' ORDER BY 1";
 
@@ -289,6 +291,7 @@ internal static class FactsReader
             AvailableExtensions = await PairsAsync("SELECT name::text, default_version FROM pg_available_extensions WHERE default_version IS NOT NULL")
                 .ConfigureAwait(false),
             Roles = await NamesAsync("SELECT rolname::text FROM pg_roles ORDER BY 1").ConfigureAwait(false),
+            Logins = facts.Superuser ? await PairsAsync(Logins).ConfigureAwait(false) : facts.Logins,
             UsedRoles = await NamesAsync(UsedRoles).ConfigureAwait(false),
             Schemas = await NamesAsync(SchemaNames).ConfigureAwait(false),
             Catalog = catalog,

@@ -41,6 +41,10 @@ internal static partial class SwitchoverPreflight
             "settings and rights of the source's database that the target lacks or has otherwise"
                 + (brings && !target.Superuser ? $"; the run sets only those that {target.User} may" : ""),
             @"set them on the target where the application needs them: \drds and \l+ in psql show them");
+        yield return Some("Passwords", CheckStatus.Warning,
+            [.. source.Logins.Where(l => l.Key != target.User && target.Logins.GetValueOrDefault(l.Key, l.Value) != l.Value).Select(l => l.Key)],
+            "roles that have another password on the target, or the same with another salt: their clients may be refused after the flip",
+            "ALTER ROLE … PASSWORD on the target, with the source's rolpassword of pg_authid");
         yield return Some("IndexExpressions", CheckStatus.Failed, [.. source.PathBound.Where(e => e.IsIndex && options.CopySchema).Select(e => e.Text)],
             "indexes that cannot be built with the empty search_path of pg_restore", OwnPath);
         yield return facts.Orphans.Found.Count > 0

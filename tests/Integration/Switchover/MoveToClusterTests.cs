@@ -1,5 +1,6 @@
 using Npgsql;
 using PgCluster.Client;
+using PgCluster.Switchover;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -25,6 +26,14 @@ public sealed class MoveToClusterTests(MoveToClusterTests.One own, MoveToCluster
             Schemas = ["shop"],
         };
         await SwitchoverServers.ExecuteAsync(options.SourceUri, "CREATE SCHEMA shop AUTHORIZATION app CREATE TABLE t (id serial PRIMARY KEY)");
+        await using (var databases = SwitchoverServers.Open(options))
+        {
+            var checks = SwitchoverPreflight.Assess(await FactsReader.ReadAsync(options, "it", TimeProvider.System, Token), options).Checks;
+            Assert.Contains("app", checks.Single(c => c.Name == "Passwords").Evidence, StringComparison.Ordinal);
+            var verifier = await Sql.ScalarAsync(databases.Source, "SELECT rolpassword FROM pg_authid WHERE rolname = 'app'", Token);
+            await Sql.ExecuteAsync(databases.Target, $"ALTER ROLE app PASSWORD '{verifier}'", Token);
+        }
+
         await MoveAsync(options, rollback: false);
         var first = other.PortOf(await other.PrimaryAsync());
         Assert.Equal($"{first} 1", await WriteAsync());

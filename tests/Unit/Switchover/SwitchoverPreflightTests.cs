@@ -99,6 +99,9 @@ public sealed class SwitchoverPreflightTests
         ("OidColumns", CheckStatus.Warning, Source(s => s with { OidColumns = ["public.t.c (regclass)"] }), Facts.Options),
         ("SourceEventTriggers", CheckStatus.Warning, Source(s => s with { EventTriggers = ["audit"] }), Facts.Options),
         ("TargetEventTriggers", CheckStatus.Warning, Target(s => s with { EventTriggers = ["audit"] }), Facts.Options),
+        ("Passwords", CheckStatus.Warning, new(
+            Facts.Good.Source with { Logins = new Dictionary<string, string> { ["till"] = "1" } },
+            Facts.Good.Target with { Logins = new Dictionary<string, string> { ["till"] = "2" } }), Facts.Options),
         ("TargetTriggers", CheckStatus.Failed, Target(s => s with { ReplicaTriggers = ["public.t.always"], NotOwned = ["public.t"] }), Facts.Options),
         ("SourceTriggers", CheckStatus.Failed, Source(s => s with { ReplicaTriggers = ["public.t.always"], NotOwned = ["public.t"] }), Schema),
         ("Tablespaces", CheckStatus.Warning, Source(s => s with { Tablespaces = ["fast"] }), Schema),
