@@ -83,10 +83,12 @@ missing_for_native() {
     [ -e /usr/include/zlib.h ] || printf 'zlib1g-dev\n'
 }
 
-# Only the tests with a real Pacemaker want these, and only root can make its hosts; without them they name themselves as not run.
+# Only the tests on hosts of their own, as with Pacemaker, want these, and only root can make such hosts; without them they name themselves as not run.
 missing_for_pacemaker() {
     [ "$(id -u)" -eq 0 ] || return 0
     have ip || printf 'iproute2\n'
+    have curl || printf 'curl\n'
+    have openssl || printf 'openssl\n'
     have corosync || printf 'corosync\n'
     have pacemakerd || printf 'pacemaker\n'
     have crm_resource || printf 'pacemaker-cli-utils\n'
