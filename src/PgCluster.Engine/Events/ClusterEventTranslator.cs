@@ -86,6 +86,7 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         switch (change)
         {
             case StoreEvent.Put put:
+                LoseSilentLeader(put.Entry);
                 Put(put.Entry);
                 break;
             case StoreEvent.Delete delete:
@@ -247,6 +248,17 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         });
         _leaderSince = _now;
         _leaderlessSince = null;
+    }
+
+    /// <summary>An election's winner may replace the key before etcd deletes it. Not after a gap: the leader may have yielded in it.</summary>
+    private void LoseSilentLeader(StoreEntry entry)
+    {
+        if (entry.Key == StoreKeys.Leader && _leader is { YieldsTo: null } silent
+            && LeaderRecord.FromJson(entry.Value) is { } next && next.Node != silent.Node)
+        {
+            _vacated = (silent, entry.ModRevision);
+            Vacated(null);
+        }
     }
 
     /// <summary>The leader is gone for sure, and this is all that will be known of why.</summary>

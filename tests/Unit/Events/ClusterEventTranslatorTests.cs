@@ -61,6 +61,18 @@ public sealed class ClusterEventTranslatorTests
     }
 
     [Fact]
+    public void A_silent_leader_is_lost_also_when_its_key_is_replaced_before_etcd_deletes_it()
+    {
+        _translator.Begin(Range(1, (StoreKeys.Leader, Leader("pg01", 1, "a"))), At(0));
+
+        // The same node in a new term is its next agent.
+        Assert.Equal(ClusterEventKind.LeaderTaken, Assert.Single(Put(3, 1, StoreKeys.Leader, Leader("pg01", 1, "b"))).Kind);
+        Assert.Equal(
+            [(ClusterEventKind.LeaderLost, "pg01", 4L), (ClusterEventKind.LeaderTaken, "pg02", 4L)],
+            Put(4, 2, StoreKeys.Leader, Leader("pg02", 2, "c")).Select(e => (e.Kind, e.Node!, e.Revision)));
+    }
+
+    [Fact]
     public void What_an_older_term_left_behind_is_not_the_reason_of_this_one()
     {
         _translator.Begin(Range(1, (StoreKeys.Leader, Leader("pg01", 1, "a"))), At(0));
