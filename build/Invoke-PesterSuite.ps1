@@ -32,6 +32,9 @@ foreach ($file in $List.Split([IO.Path]::PathSeparator)) {
     $result = Invoke-Pester -Configuration $configuration
 
     # A file or block that broke outside of a test counts as a failure: none of its tests ran.
+
+    # A session that one file leaves open would be the default cluster of the next.
+    if (Get-Module PgCluster) { @(Get-PgClusterSession) | Disconnect-PgCluster }
     $broken = @($result.FailedContainers) + @($result.FailedBlocks)
     @{
         File     = [IO.Path]::GetFileName($file)

@@ -56,11 +56,13 @@ AfterAll {
 
 Describe 'The examples of <Command>' -Tag Cluster -ForEach $cases {
     BeforeAll {
+        Push-Location $TestDrive
         $connected = Connect-PgCluster $demo.ConfigFile
         Wait-Until { @(Get-PgClusterNode | Where-Object State -NE 'Running').Count -eq 0 -and (Test-PgFailover) } 'the cluster to be calm'
     }
 
     AfterAll {
+        Pop-Location
         Disconnect-PgCluster -Connection $connected
         Get-PgPlayground try, short -ErrorAction Ignore | Remove-PgPlayground
     }

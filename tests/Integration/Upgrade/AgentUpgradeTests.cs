@@ -137,11 +137,12 @@ public sealed class AgentUpgradeTests(UpgradeLab lab)
             await Task.Delay(TimeSpan.FromMilliseconds(60 * i), Token);
             successor.Signal(UnixSignal.Kill);
             await successor.WaitForExitAsync(TimeProvider.System, Token);
-            if (!old.IsRunning)
+            if (!await AnswersOrEndsAsync(node, old))
             {
-                // It was ready already: then that one was the owner, and the next finds nobody.
+                // It was ready already: the old one ends, which may take it a moment, and the next finds nobody.
                 await lab.StartAgainAsync(name);
                 old = lab.Process(name);
+                Assert.True(await AnswersOrEndsAsync(node, old), LogOf(name));
             }
         }
 
