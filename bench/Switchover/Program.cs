@@ -157,7 +157,7 @@ async Task CopyOursAsync(Site source, Site target)
     BenchOutput.Progress(FormattableString.Invariant($"ours copied in {copySteps.Sum(name => Seconds(report, name)):0.0} s"));
 
     await MoveAsync(switchover, null, rollback: true, null);
-    await EndAsync(switchover);
+    await switchover.CompleteAsync(token);
 }
 
 async Task ThereAndBackAsync(Site source, Site target, ClusterConnection cluster, SwitchoverEngine engine, int scale)
@@ -182,7 +182,7 @@ async Task ThereAndBackAsync(Site source, Site target, ClusterConnection cluster
     await writers.StopAsync();
     var rows = await source.CountAsync(Database, "SELECT count(*) FROM bench_ledger", token);
     stops[^1] = stops[^1] with { Harm = (int)Math.Abs(rows - writers.Acknowledged) };
-    await EndAsync(switchover);
+    await switchover.CompleteAsync(token);
 }
 
 async Task<SwitchoverClient> DefineAsync(Site source, Site target, SwitchoverEngine engine, SwitchoverStop how)
@@ -211,12 +211,6 @@ async Task<OperationReport> MoveAsync(SwitchoverClient switchover, ClusterConnec
     return report.Outcome == OperationOutcome.Succeeded
         ? report
         : throw new InvalidOperationException($"the switchover {report.Outcome}: {report.Error}\n{string.Join('\n', report.Steps)}");
-}
-
-async Task EndAsync(SwitchoverClient switchover)
-{
-    await switchover.CompleteAsync(token);
-    await switchover.ResetAsync(token);
 }
 
 // The poolers know one database: what is not being measured has another name.
