@@ -125,7 +125,7 @@ internal sealed partial class ClusterConnection
         }
     }
 
-    private static async Task<T?> OrNullAsync<T>(Task<T> work)
+    internal static async Task<T?> OrNullAsync<T>(Task<T> work)
         where T : class?
     {
         try

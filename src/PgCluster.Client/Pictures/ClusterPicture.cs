@@ -8,10 +8,10 @@ internal sealed record ClusterPicture(ClusterSummary? Summary, IReadOnlyList<Clu
     /// <summary>Leaves out what cannot be had: the picture is wanted most while etcd is away. Under Pacemaker there is never an election.</summary>
     public static async Task<ClusterPicture> TakeAsync(ClusterConnection cluster, CancellationToken cancellationToken)
     {
-        var summary = OrNullAsync(cluster.GetClusterAsync(cancellationToken));
+        var summary = ClusterConnection.OrNullAsync(cluster.GetClusterAsync(cancellationToken));
         var nodes = cluster.GetNodesAsync(cancellationToken);
-        var poolers = OrNullAsync(cluster.GetPoolersAsync(cancellationToken));
-        var election = OrNullAsync(cluster.RehearseElectionAsync(cancellationToken));
+        var poolers = ClusterConnection.OrNullAsync(cluster.GetPoolersAsync(cancellationToken));
+        var election = ClusterConnection.OrNullAsync(cluster.RehearseElectionAsync(cancellationToken));
         await Task.WhenAll(summary, nodes, poolers, election).ConfigureAwait(false);
         return new(summary.Result, nodes.Result, poolers.Result ?? [], election.Result);
     }
@@ -49,18 +49,5 @@ internal sealed record ClusterPicture(ClusterSummary? Summary, IReadOnlyList<Clu
         }
 
         return lines;
-    }
-
-    private static async Task<T?> OrNullAsync<T>(Task<T> asking)
-        where T : class
-    {
-        try
-        {
-            return await asking.ConfigureAwait(false);
-        }
-        catch (PgClusterException)
-        {
-            return null;
-        }
     }
 }
