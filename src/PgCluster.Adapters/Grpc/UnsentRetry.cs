@@ -1,0 +1,47 @@
+using System.Net;
+
+namespace PgCluster.Adapters.Grpc;
+
+/// <summary>
+/// Repeats a call whose connection the peer closed in good order just before the call was sent, as an agent does when it is upgraded.
+/// The runtime repeats calls that come a moment earlier or later, and fails this one. A message that may have arrived is never sent again.
+/// </summary>
+internal sealed class UnsentRetry(HttpMessageHandler connections) : DelegatingHandler(connections)
+{
+    private const int Http2NoError = 0;
+
+    protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+    {
+        var message = new WatchedContent(request.Content!);
+        request.Content = message;
+        try
+        {
+            return await base.SendAsync(request, cancellationToken).ConfigureAwait(false);
+        }
+        catch (HttpRequestException e) when (!message.WasSent && e.InnerException is HttpProtocolException { ErrorCode: Http2NoError })
+        {
+            return await base.SendAsync(request, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private sealed class WatchedContent : HttpContent
+    {
+        private readonly HttpContent _content;
+
+        public WatchedContent(HttpContent content) => (_content, Headers.ContentType) = (content, content.Headers.ContentType);
+
+        public bool WasSent { get; private set; }
+
+        protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context)
+        {
+            WasSent = true;
+            return _content.CopyToAsync(stream, context);
+        }
+
+        protected override bool TryComputeLength(out long length)
+        {
+            length = 0;
+            return false;
+        }
+    }
+}
