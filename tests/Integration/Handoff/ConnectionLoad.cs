@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Net.Sockets;
-using PgCluster.Handoff;
+using PgCluster.Agent.Hosting;
 
 namespace PgCluster.Tests.Integration.Handoff;
 
@@ -12,8 +12,8 @@ internal sealed class ConnectionLoad(int perSecond, Func<Task<string>> ask) : ID
 {
     private const int MostAtOnce = 100;
 
-    // Fewer than a listener can queue.
-    private const int MostOpen = DescriptorStore.DefaultBacklog - MostAtOnce;
+    // Fewer than a listener queues, and than it takes of one address, where those that the client has just closed still count.
+    private const int MostOpen = ConnectionLimit.MostOfOneAddress / 4;
 
     private readonly CancellationTokenSource _stop = new();
     private readonly ConcurrentDictionary<string, int> _served = new(StringComparer.Ordinal);
