@@ -98,10 +98,35 @@ internal sealed partial class PacemakerHosts
     /// </summary>
     /// <param name="host">Where it is asked.</param>
     /// <param name="node">The node whose failures are forgotten; null for all.</param>
-    internal static async Task CleanUpAsync(NamespaceHost host, string? node, CancellationToken cancellationToken)
+    internal async Task CleanUpAsync(NamespaceHost host, string? node, CancellationToken cancellationToken)
     {
-        await host.RunAsync(new ProgramCommand(PacemakerPrograms.CrmResource, ["--wait"]) { WorkingDirectory = "/" }, ToSettle, cancellationToken).ConfigureAwait(false);
+        for (var began = Network.Time.GetTimestamp(); !await IsIdleAsync(host, cancellationToken).ConfigureAwait(false);)
+        {
+            if (Network.Time.GetElapsedTime(began) > ToSettle)
+            {
+                throw new PgClusterException(Reason.StepTimeout, $"Pacemaker does not come to rest: {await ShowAsync(host, cancellationToken).ConfigureAwait(false)}");
+            }
+
+            await Task.Delay(Look, Network.Time, cancellationToken).ConfigureAwait(false);
+        }
+
         await RunAsync(host, PacemakerPrograms.CrmResource, ["--cleanup", "--resource", PacemakerFiles.Resource, .. node is null ? (string[])[] : ["--node", node]], cancellationToken).ConfigureAwait(false);
+    }
+
+    // Pacemaker 3's crm_resource --wait waits for ever for a monitor that was cancelled while it was pending.
+    private static async Task<bool> IsIdleAsync(NamespaceHost host, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var controller = await RunAsync(host, PacemakerPrograms.CrmAdmin, ["--dc_lookup", "--quiet"], cancellationToken).ConfigureAwait(false);
+            var state = await RunAsync(host, PacemakerPrograms.CrmAdmin, ["--status", controller.Trim()], cancellationToken).ConfigureAwait(false);
+            return state.Contains("S_IDLE", StringComparison.Ordinal);
+        }
+        catch (PgClusterException)
+        {
+            // A controller is being elected.
+            return false;
+        }
     }
 
     /// <summary>Lets a server that was the primary start again, by hand: its lock file goes, and Pacemaker forgets its failures. Its node has to be a member.</summary>

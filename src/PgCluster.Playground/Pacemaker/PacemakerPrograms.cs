@@ -10,6 +10,7 @@ internal static class PacemakerPrograms
     internal const string Pacemakerd = "/usr/sbin/pacemakerd";
     internal const string CrmResource = "/usr/sbin/crm_resource";
     internal const string CrmMon = "/usr/sbin/crm_mon";
+    internal const string CrmAdmin = "/usr/sbin/crmadmin";
     internal const string CibAdmin = "/usr/sbin/cibadmin";
     internal const string ResourceAgent = "/usr/lib/ocf/resource.d/heartbeat/pgsql";
 

@@ -203,7 +203,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
         // What Pacemaker has counted as failures while it had no quorum is a person's to forget.
         await cluster.Hosts.WaitUntilOnlineAsync(primary, PacemakerCluster.Patience, Token);
         await cluster.Hosts.WaitUntilSoundAsync(PacemakerCluster.Patience, Token);
-        await PacemakerHosts.CleanUpAsync(cluster.Hosts.Host(primary), null, Token);
+        await cluster.Hosts.CleanUpAsync(cluster.Hosts.Host(primary), null, Token);
         await cluster.WaitUntilSoundAsync();
     }
 
