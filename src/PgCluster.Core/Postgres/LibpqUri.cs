@@ -38,6 +38,9 @@ internal sealed class LibpqUri
     /// <summary>The first server's host.</summary>
     public string Host => Servers[0].Host;
 
+    /// <summary>True when it names no host. That means localhost here, and a socket to psql.</summary>
+    internal bool LacksHost => _hosts.Length == 0 && Address is null;
+
     /// <summary>The first server's port.</summary>
     public int Port => Servers[0].Port;
 

@@ -11,6 +11,9 @@ internal sealed record DatabaseFacts
     /// <summary>host:port/database; empty when its URI cannot be used.</summary>
     public string Address { get; init; } = "";
 
+    /// <summary>True when its URI names no host.</summary>
+    public bool LacksHost { get; init; }
+
     /// <summary>Why nothing else was read.</summary>
     public DatabaseProblem Problem { get; init; }
 

@@ -187,7 +187,7 @@ internal static class FactsReader
             return new DatabaseFacts { Problem = DatabaseProblem.Uri, ProblemText = problem };
         }
 
-        var facts = new DatabaseFacts { Address = uri.ToString() };
+        var facts = new DatabaseFacts { Address = uri.ToString(), LacksHost = uri.LacksHost };
         using var deadline = new TimeLimit(CatalogBudget, time, cancellationToken);
         try
         {

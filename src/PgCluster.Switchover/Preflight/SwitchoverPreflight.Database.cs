@@ -56,12 +56,23 @@ internal static partial class SwitchoverPreflight
         yield return Some("ExtensionTables", CheckStatus.Warning, [.. source.Catalog.Tables.Where(t => t.OfExtension && !sameVersions).Select(t => $"{t.Name}")],
             "tables of extensions get the source's rows, in place of those that another version on the target brings", "exclude them to keep the target's rows");
         yield return Some("MutableChecks", CheckStatus.Warning, source.MutableChecks,
-            "checks whose functions may read other tables, and then refuse rows that are copied before those", "drop them for the switchover, and add them again after it");
+            "checks whose functions may read other tables: their rows are copied last, and have to pass them again",
+            "if the target refuses a row, correct it on the source, or drop the check until the switchover is over");
         yield return Some("UnknownEncoding", CheckStatus.Warning, [.. source.Catalog.Tables.Where(t => source.Encoding == "SQL_ASCII" && !t.Binary).Select(t => $"{t.Name}")],
             "tables of a SQL_ASCII database that have to travel as text, where bytes that are no UTF-8 are refused", "convert such values first, or exclude the tables");
+        yield return Locks(source, target);
+    }
 
-        // A table comes with its type, its TOAST table and that one's index.
-        yield return Some("Locks", CheckStatus.Warning, [.. new[] { source, target }.Where(side => source.Catalog.Tables.Count * 4 > side.MaxLocks).Select(side => side.Address)],
-            Invariant($"servers that may have no room for the locks of {source.Catalog.Tables.Count} tables in one transaction"), "raise max_locks_per_transaction (needs a restart)");
+    private static PreflightCheck Locks(DatabaseFacts source, DatabaseFacts target)
+    {
+        // The fence locks every table and sequence. Making a table also locks its type, its TOAST table and that one's index.
+        var fenced = source.Catalog.Tables.Count + source.Catalog.Sequences.Count;
+        var needed = fenced + (3 * source.Catalog.Tables.Count);
+
+        // A server takes locks beyond its limit from spare memory, about as many again.
+        return Some("Locks", fenced > 2L * source.MaxLocks ? CheckStatus.Failed : CheckStatus.Warning,
+            [.. new[] { source, target }.Where(side => needed > side.MaxLocks).Select(side => Invariant($"{side.Address} ({side.MaxLocks})"))],
+            Invariant($"servers with room for fewer than the {needed} locks that {source.Catalog.Tables.Count} tables may take in one transaction"),
+            Invariant($"raise max_locks_per_transaction until it, times max_connections, is at least {needed} (needs a restart)"));
     }
 }

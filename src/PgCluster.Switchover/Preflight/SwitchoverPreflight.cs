@@ -83,6 +83,8 @@ internal static partial class SwitchoverPreflight
 
     private static PreflightCheck Reachable(string name, DatabaseFacts side) => side.Problem switch
     {
+        DatabaseProblem.Unreachable or DatabaseProblem.Denied when side.LacksHost => Fail(name, $"the URI names no host, so {side.Address} was tried: {side.ProblemText}",
+            "name the host; for the socket that psql takes, add host=/var/run/postgresql", Reason.PostgresUnavailable),
         DatabaseProblem.Unreachable => Fail(name, $"{side.Address} does not answer: {side.ProblemText}",
             "see that the server runs and can be reached from here",
             Reason.PostgresUnavailable),

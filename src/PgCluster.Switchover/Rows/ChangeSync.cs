@@ -18,13 +18,15 @@ internal sealed class ChangeSync : IAsyncDisposable
         SELECT tbl, coalesce(max(id) FILTER (WHERE key IS NULL), 0), bool_or(key IS NULL), count(key), count(*) FROM {ChangeTracking.Log} GROUP BY tbl
         """;
 
+    // One for all tables: each temporary table takes locks until the commit.
+    private const string Keys = "pg_temp.pgcluster_keys";
+
     // The dead rows of one large sync would be read by every later one, the last included.
     private const long VacuumFrom = 20_000;
 
     private readonly NpgsqlConnection _source;
     private readonly NpgsqlConnection _target;
     private readonly Dictionary<uint, SwitchoverTable> _tables;
-    private readonly HashSet<uint> _prepared = [];
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
 
@@ -83,30 +85,19 @@ internal sealed class ChangeSync : IAsyncDisposable
         }
 
         await SwitchoverSession.BeginApplyAsync(_target, durable: true, cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(_target, WithoutIndexes ? ["SET LOCAL enable_seqscan = on", "SET LOCAL enable_hashjoin = on"] : [], cancellationToken)
-            .ConfigureAwait(false);
-        var deletes = new List<string>();
-        var inserts = new List<string>();
+        string[] scans = WithoutIndexes ? ["SET LOCAL enable_seqscan = on", "SET LOCAL enable_hashjoin = on"] : [];
+        await Sql.ExecuteAsync(_target, [$"CREATE TEMP TABLE {Keys} (key text[]) ON COMMIT DROP", .. scans], cancellationToken).ConfigureAwait(false);
 
         // A table that was dropped since has no rows to bring.
         var known = changed.Where(c => _tables.ContainsKey(c.Oid)).ToList();
-        foreach (var (oid, truncate, _, keys, _) in known.Where(c => c.Keys > 0).OrderBy(c => !_tables[c.Oid].OfExtension))
+        await TargetTables.TruncateAsync(_target, [.. known.Where(c => c.Truncated).Select(c => _tables[c.Oid].Name)], cancellationToken).ConfigureAwait(false);
+        foreach (var change in known.Where(c => c.Keys > 0).OrderBy(c => _tables[c.Oid].FillOrder))
         {
-            var table = _tables[oid];
-            await PrepareAsync(table, cancellationToken).ConfigureAwait(false);
-            await BringAsync(source, table, truncate, cancellationToken).ConfigureAwait(false);
-            deletes.Add($"DELETE FROM ONLY {table.Name.Sql} AS t USING {Keys(table)} AS k WHERE {SameKey(table)}");
-            var columns = Columns(table);
-            inserts.Add($"INSERT INTO {table.Name.Sql} ({columns}) OVERRIDING SYSTEM VALUE SELECT {columns} FROM {Rows(table)}");
-            if (table.OfExtension)
-            {
-                // Values of the tables that follow may need these rows to be read at all.
-                await Sql.ExecuteAsync(_target, [deletes[^1], inserts[^1]], cancellationToken).ConfigureAwait(false);
-            }
+            await SwitchoverSession.LetGoAsync(source, () => BringAsync(source, _tables[change.Oid], change.Truncate, cancellationToken), cancellationToken)
+                .ConfigureAwait(false);
         }
 
-        await TargetTables.TruncateAsync(_target, [.. known.Where(c => c.Truncated).Select(c => _tables[c.Oid].Name)], cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(_target, [.. deletes, .. inserts, "COMMIT"], cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(_target, "COMMIT", cancellationToken).ConfigureAwait(false);
 
         var changes = changed.Sum(c => c.Changes);
         // Deletes exactly what the snapshot shows: ids of transactions that commit later may be lower than those applied.
@@ -124,70 +115,22 @@ internal sealed class ChangeSync : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        if (_prepared.Count > 0)
-        {
-            try
-            {
-                // The session goes back to its pool, where temporary tables would live on.
-                await Sql.ExecuteAsync(_target, ["ROLLBACK"], CancellationToken.None).ConfigureAwait(false);
-                await Sql.ExecuteAsync(_target, "DISCARD TEMP", CancellationToken.None).ConfigureAwait(false);
-            }
-            catch (Exception e) when (e is NpgsqlException or InvalidOperationException)
-            {
-                // The connection is gone, and they with it.
-            }
-        }
-
         await _source.DisposeAsync().ConfigureAwait(false);
         await _target.DisposeAsync().ConfigureAwait(false);
     }
 
-    private static string Columns(SwitchoverTable table) => string.Join(", ", table.CopiedColumns.Select(c => TableName.Quote(c.Name)));
-
-    private static string SameKey(SwitchoverTable table) => string.Join(
-        " AND ", table.Key.Select(TableName.Quote).Select((key, i) => $"t.{key} OPERATOR({TableName.Quote(table.KeyOperatorSchemas[i])}.=) k.{key}"));
-
-    private static string Keys(SwitchoverTable table) => Invariant($"pg_temp.pgcluster_keys_{table.Oid}");
-
-    private static string Rows(SwitchoverTable table) => Invariant($"pg_temp.pgcluster_rows_{table.Oid}");
-
-    private async Task PrepareAsync(SwitchoverTable table, CancellationToken cancellationToken)
-    {
-        // Added only when the transaction has ended well: the caller throws this session away otherwise.
-        if (!_prepared.Add(table.Oid))
-        {
-            await Sql.ExecuteAsync(_target, $"TRUNCATE {Keys(table)}, {Rows(table)}", cancellationToken).ConfigureAwait(false);
-            return;
-        }
-
-        var keys = string.Join(", ", table.Key.Select(TableName.Quote));
-        await Sql.ExecuteAsync(
-            _target,
-            [
-                $"CREATE TEMP TABLE {Keys(table)[8..]} AS SELECT {keys} FROM ONLY {table.Name.Sql} WITH NO DATA",
-                $"CREATE TEMP TABLE {Rows(table)[8..]} AS SELECT {Columns(table)} FROM ONLY {table.Name.Sql} WITH NO DATA",
-            ],
-            cancellationToken).ConfigureAwait(false);
-    }
+    /// <summary>Holds when row t has the key that k.key spells as texts.</summary>
+    private static string SameKey(SwitchoverTable table) => string.Join(" AND ", table.Key.Select((key, i) => Invariant(
+        $"t.{TableName.Quote(key)} OPERATOR({TableName.Quote(table.KeyOperatorSchemas[i])}.=) (k.key[{i + 1}])::{table.Columns.Single(c => c.Name == key).Type}")));
 
     private async Task BringAsync(NpgsqlConnection source, SwitchoverTable table, long truncate, CancellationToken cancellationToken)
     {
-        var columns = table.Columns.ToDictionary(c => c.Name);
-        var keys = string.Join(", ", table.Key.Select(TableName.Quote));
-        var values = string.Join(", ", table.Key.Select((k, i) => Invariant($"(key[{i + 1}])::{columns[k].Type}")));
-        var log = Invariant(
-            $"FROM {ChangeTracking.Log} WHERE tbl = {table.Oid} AND key IS NOT NULL AND id > {truncate}");
-        await SwitchoverSession.LetGoAsync(
-            source,
-            async () =>
-            {
-                await PipeAsync(
-                    source, $"SELECT {values} FROM (SELECT DISTINCT key {log}) AS k", Keys(table), table.Key.All(k => columns[k].Binary), cancellationToken)
-                    .ConfigureAwait(false);
-                await PipeAsync(
-                    source, $"SELECT {Columns(table)} FROM ONLY {table.Name.Sql} AS t WHERE EXISTS (SELECT FROM (SELECT {values} {log}) AS k ({keys}) WHERE {SameKey(table)})",
-                    Rows(table), table.Binary, cancellationToken).ConfigureAwait(false);
-            },
+        var (name, columns) = (table.Name.Sql, string.Join(", ", table.CopiedColumns.Select(c => TableName.Quote(c.Name))));
+        var log = Invariant($"FROM {ChangeTracking.Log} AS k WHERE k.tbl = {table.Oid} AND k.key IS NOT NULL AND k.id > {truncate}");
+        await PipeAsync(source, $"SELECT DISTINCT k.key {log}", Keys, binary: true, cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(_target, [$"DELETE FROM ONLY {name} AS t USING {Keys} AS k WHERE {SameKey(table)}", $"TRUNCATE {Keys}"], cancellationToken).ConfigureAwait(false);
+        await PipeAsync(
+            source, $"SELECT {columns} FROM ONLY {name} AS t WHERE EXISTS (SELECT {log} AND {SameKey(table)})", $"{name} ({columns})", table.Binary,
             cancellationToken).ConfigureAwait(false);
     }
 

@@ -29,12 +29,13 @@ internal sealed class LogicalEngine(
         }
 
         var whole = await ReplicaIdentities.EnsureAsync(databases.Source, _catalog.Tables, time, cancellationToken).ConfigureAwait(false);
-        await _link.PublishAsync(_catalog.Tables, cancellationToken).ConfigureAwait(false);
-        if (await _link.HasSlotAsync(cancellationToken).ConfigureAwait(false))
+        if (await _link.KeepsChangesAsync(cancellationToken).ConfigureAwait(false))
         {
             return $"slot {_link.Name} of the interrupted run is there";
         }
 
+        await ForgetCopyAsync(cancellationToken).ConfigureAwait(false);
+        await _link.PublishAsync(_catalog.Tables, cancellationToken).ConfigureAwait(false);
         var witness = await SlotWitness.CallAsync(databases.Source, _link.Name, cancellationToken).ConfigureAwait(false);
         await using var witnessGuard = witness.ConfigureAwait(false);
 
@@ -55,12 +56,6 @@ internal sealed class LogicalEngine(
 
     public async Task<string> CopyAsync(IProgress<SwitchoverProgress> progress, CancellationToken cancellationToken)
     {
-        if (links.Flowing || await _link.HasSubscriptionAsync(cancellationToken).ConfigureAwait(false))
-        {
-            await ApplyCorrectionsAsync(cancellationToken).ConfigureAwait(false);
-            return "copied before";
-        }
-
         if (_snapshot is null)
         {
             return await CopyRestAsync(cancellationToken).ConfigureAwait(false);
@@ -156,42 +151,58 @@ internal sealed class LogicalEngine(
     /// </summary>
     private async Task<string> CopyRestAsync(CancellationToken cancellationToken)
     {
-        var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using var guard = target.ConfigureAwait(false);
-        var done = await TableCopier.ReadCompleteAsync(target, links.RunId, cancellationToken).ConfigureAwait(false);
+        var done = await _link.HasSubscriptionAsync(cancellationToken).ConfigureAwait(false)
+            ? await _link.SubscribedTablesAsync(cancellationToken).ConfigureAwait(false)
+            : await Sql.OnAsync(databases.Target, target => TableCopier.ReadCompleteAsync(target, links.RunId, cancellationToken), cancellationToken).ConfigureAwait(false);
         var rest = _catalog.Tables.Where(t => !done.Contains(t.Name)).ToList();
-        await _link.PublishOnlyAsync(_catalog.Tables.Where(t => done.Contains(t.Name)), cancellationToken).ConfigureAwait(false);
-        await SubscribeAsync(cancellationToken).ConfigureAwait(false);
-        if (rest.Count > 0)
-        {
-            await SwitchoverSession.BeginApplyAsync(target, durable: true, cancellationToken).ConfigureAwait(false);
-            await TargetTables.TruncateAsync(target, [.. rest.Select(t => t.Name)], cancellationToken).ConfigureAwait(false);
-            await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
-            await _link.PublishOnlyAsync(_catalog.Tables, cancellationToken).ConfigureAwait(false);
-            await _link.RefreshAsync(time, cancellationToken).ConfigureAwait(false);
-        }
-
-        await ApplyCorrectionsAsync(cancellationToken).ConfigureAwait(false);
-        return Invariant($"{done.Count} tables were copied before the interruption, {rest.Count} by table synchronization now");
-    }
-
-    /// <summary>Constraints come next, and need what was corrected since they failed. No update can be applied before the keys are there.</summary>
-    private async Task ApplyCorrectionsAsync(CancellationToken cancellationToken)
-    {
-        var target = await CatalogReader.ReadAsync(databases.Target, options, cancellationToken).ConfigureAwait(false);
-        if (options.CopySchema && !Keyed(_catalog).Except(Keyed(target)).Any())
-        {
-            await SubscribeAsync(cancellationToken).ConfigureAwait(false);
-            await _link.SettleAsync(time, cancellationToken).ConfigureAwait(false);
-        }
-
+        await EmptyAsync(rest, cancellationToken).ConfigureAwait(false);
         if (options.CopySchema)
         {
-            // Triggers come next too, and are muted only when all are there.
+            // No update can be applied before the keys are there.
+            using var schema = new SchemaTransfer(databases, options, null, time);
+            await schema.KeysAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        // A new subscription takes the published tables for copied, and copies those that are published later.
+        await _link.PublishOnlyAsync(_catalog.Tables.Where(t => done.Contains(t.Name)), cancellationToken).ConfigureAwait(false);
+        await SubscribeAsync(cancellationToken).ConfigureAwait(false);
+        await _link.PublishOnlyAsync(_catalog.Tables, cancellationToken).ConfigureAwait(false);
+        await _link.RefreshAsync(time, cancellationToken).ConfigureAwait(false);
+        if (options.CopySchema)
+        {
+            // Constraints come next, and need what was corrected since they failed. So do triggers, which are muted only when all are there.
+            await _link.SettleAsync(time, cancellationToken).ConfigureAwait(false);
             await _link.HaltAsync(time, cancellationToken).ConfigureAwait(false);
         }
 
-        static IEnumerable<TableName> Keyed(SwitchoverCatalog catalog) => catalog.Tables.Where(t => t.Key.Count > 0).Select(t => t.Name);
+        return rest.Count == 0
+            ? "copied before"
+            : Invariant($"{_catalog.Tables.Count - rest.Count} tables were copied before the interruption, {rest.Count} by table synchronization now");
+    }
+
+    /// <summary>An earlier copy is of no use once its slot was dropped or has lost its WAL: nobody knows what has changed since.</summary>
+    private async Task ForgetCopyAsync(CancellationToken cancellationToken)
+    {
+        if (await _link.HasSubscriptionAsync(cancellationToken).ConfigureAwait(false))
+        {
+            // The copier empties only what it has filled itself.
+            await _link.HaltAsync(time, cancellationToken).ConfigureAwait(false);
+            await EmptyAsync(_catalog.Tables, cancellationToken).ConfigureAwait(false);
+        }
+
+        var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        await using var guard = target.ConfigureAwait(false);
+        await TableCopier.ForgetAsync(target, links.RunId, [.. _catalog.Tables.Select(t => t.Name)], cancellationToken).ConfigureAwait(false);
+        await _link.RemoveAsync(time, cancellationToken).ConfigureAwait(false);
+    }
+
+    private async Task EmptyAsync(IEnumerable<SwitchoverTable> tables, CancellationToken cancellationToken)
+    {
+        var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        await using var guard = target.ConfigureAwait(false);
+        await SwitchoverSession.BeginApplyAsync(target, durable: true, cancellationToken).ConfigureAwait(false);
+        await TargetTables.TruncateAsync(target, [.. tables.Select(t => t.Name)], cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
     }
 
     private Task SubscribeAsync(CancellationToken cancellationToken) =>

@@ -43,6 +43,20 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
 
     internal Task<bool> HasSlotAsync(CancellationToken cancellationToken) => HasSlotAsync(name, cancellationToken);
 
+    /// <summary>Whether the slot is there and its server has not given it up. PostgreSQL 12 has no wal_status.</summary>
+    internal async Task<bool> KeepsChangesAsync(CancellationToken cancellationToken) => await Sql.ScalarAsync(
+        from, $"SELECT 1 FROM pg_replication_slots s WHERE slot_name = {Literal} AND to_jsonb(s) ->> 'wal_status' IS DISTINCT FROM 'lost'",
+        cancellationToken).ConfigureAwait(false) is not null;
+
+    /// <summary>The tables that the subscription follows, or is about to copy.</summary>
+    internal async Task<IReadOnlySet<TableName>> SubscribedTablesAsync(CancellationToken cancellationToken) => (await Sql.QueryAsync(
+        to,
+        $"""
+        SELECT n.nspname::text, c.relname::text FROM pg_subscription s JOIN pg_subscription_rel r ON r.srsubid = s.oid
+          JOIN pg_class c ON c.oid = r.srrelid JOIN pg_namespace n ON n.oid = c.relnamespace WHERE s.subname = {Literal}
+        """,
+        row => new TableName(row.GetString(0), row.GetString(1)), cancellationToken).ConfigureAwait(false)).ToHashSet();
+
     internal Task<bool> HasSubscriptionAsync(CancellationToken cancellationToken) => ExistsAsync(to, "pg_subscription", "subname", cancellationToken);
 
     /// <summary>

@@ -21,8 +21,14 @@ internal static class ReplicaIdentities
     {
         await Sql.ExecuteAsync(
             side, $"CREATE TABLE IF NOT EXISTS {Memory} (relation text PRIMARY KEY, was text NOT NULL)", cancellationToken).ConfigureAwait(false);
+
+        // The catalog is the source's, and may show what an interrupted run has set there.
+        var here = await Sql.QueryAsync(
+            side, "SELECT place, relreplident::text FROM unnest(@names) WITH ORDINALITY AS t (name, place) JOIN pg_class ON oid = to_regclass(name)",
+            row => tables[(int)row.GetInt64(0) - 1] with { ReplicaIdentity = row.GetString(1)[0] }, cancellationToken,
+            ("names", tables.Select(t => t.Name.Sql).ToArray())).ConfigureAwait(false);
         var whole = 0;
-        foreach (var table in tables)
+        foreach (var table in here)
         {
             var keyless = table.Key.Count == 0;
             whole += keyless ? 1 : 0;

@@ -97,8 +97,7 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
         var report = ReportAsync(meter, progress, reporting.Token);
         try
         {
-            // Tables of extensions first: PostGIS looks into its own for each value that it takes.
-            foreach (var queue in parts.GroupBy(p => !p.Table.OfExtension).OrderBy(g => g.Key).Select(g => new ConcurrentQueue<CopyPart>(g)))
+            foreach (var queue in parts.GroupBy(p => p.Table.FillOrder).OrderBy(g => g.Key).Select(g => new ConcurrentQueue<CopyPart>(g)))
             {
                 await Task.WhenAll(Enumerable.Range(0, Math.Min(Math.Clamp(request.Jobs, 1, 64), queue.Count)).Select(_ => WorkAsync(
                     queue, failures, snapshot, request.Run, part => part.Count == 1 && !referenced.Contains(part.Table.Name), meter, stop))).ConfigureAwait(false);

@@ -129,7 +129,9 @@ internal sealed class DatabaseMove(
         }
 
         Step("done", "tell the nodes", [from], wait, Flipped(ct => Nodes.FinishAsync(ct)));
-        Step("back", Options.WayBack ? "let the old database replicate from the new one" : "remove what the flow left behind", [from], wait,
+
+        // The change log's triggers go table by table, of which there may be thousands.
+        Step("back", Options.WayBack ? "let the old database replicate from the new one" : "remove what the flow left behind", [from], 10 * wait,
             Flipped(ct => Rows.FlowBackAsync(ct)));
     }
 

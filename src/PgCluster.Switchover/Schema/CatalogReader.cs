@@ -40,7 +40,9 @@ internal static class CatalogReader
             WHERE i.indrelid = c.oid AND o.oid = k.class AND s.oid = (SELECT typnamespace FROM pg_type WHERE oid = o.opcintype)
               AND CASE WHEN c.relreplident = 'i' THEN i.indisreplident ELSE i.indisprimary END
             ORDER BY k.place),
-          (SELECT x.extcondition[array_position(x.extconfig, c.oid)] FROM pg_extension x WHERE c.oid = ANY (x.extconfig) LIMIT 1)
+          (SELECT x.extcondition[array_position(x.extconfig, c.oid)] FROM pg_extension x WHERE c.oid = ANY (x.extconfig) LIMIT 1),
+          c.oid IN (SELECT o.conrelid FROM pg_constraint o JOIN pg_depend d ON d.classid = o.tableoid AND d.objid = o.oid
+            JOIN pg_proc p ON d.refclassid = p.tableoid AND d.refobjid = p.oid WHERE o.contype = 'c' AND p.provolatile <> 'i')
         FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
         WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND {Wanted}
         ORDER BY n.nspname, c.relname
@@ -145,6 +147,7 @@ internal static class CatalogReader
             PartitionBound = row.GetString(10),
             KeyOperatorSchemas = row.GetFieldValue<string[]>(11),
             UsersRows = row.IsDBNull(12) ? null : row.GetString(12),
+            HasMutableCheck = row.GetBoolean(13),
             Columns = [.. columns[row.GetFieldValue<uint>(0)]],
         }).ConfigureAwait(false);
         var sequences = await ListAsync(

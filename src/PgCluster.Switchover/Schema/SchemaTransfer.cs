@@ -103,6 +103,16 @@ internal sealed class SchemaTransfer(
         return Invariant($"tables and types brought over with pg_dump {tool.Major} in {time.GetElapsedTime(began).TotalSeconds:0.0} s");
     }
 
+    /// <summary>Makes the keys by which replication finds rows, ahead of <see cref="PostDataAsync"/>.</summary>
+    public async Task KeysAsync(CancellationToken cancellationToken)
+    {
+        var tool = await DumpAsync(cancellationToken).ConfigureAwait(false);
+        var identities = await NamesAsync(databases.Source, "SELECT indexrelid FROM pg_index WHERE indisreplident", cancellationToken).ConfigureAwait(false);
+        var (missing, _) = await MissingAsync(tool, cancellationToken).ConfigureAwait(false);
+        var keys = missing.FindAll(e => e.Is("CONSTRAINT") || (e.Is("INDEX") && identities.Contains(Invariant($"{e.Oid}"))));
+        await RestoreAsync(tool, keys, ["--exit-on-error", Invariant($"--jobs={options.Jobs}")], cancellationToken).ConfigureAwait(false);
+    }
+
     /// <summary>Makes indexes, keys, constraints, triggers and foreign keys. Can be repeated: what is there is left out.</summary>
     /// <inheritdoc cref="PreDataAsync"/>
     public async Task<string> PostDataAsync(CancellationToken cancellationToken)

@@ -64,6 +64,12 @@ internal sealed record SwitchoverTable
     /// <summary>True when CREATE EXTENSION makes it, and may fill it.</summary>
     public bool OfExtension => UsersRows is not null;
 
+    /// <summary>True when a check of it calls a function that may read other tables.</summary>
+    public bool HasMutableCheck { get; init; }
+
+    /// <summary>Lower ones get their rows first: PostGIS looks into its own table for each value that it takes, and a check may look into any.</summary>
+    public int FillOrder => OfExtension ? 0 : HasMutableCheck ? 2 : 1;
+
     /// <summary>Rows by the server's statistics; -1 when it has none.</summary>
     public long EstimatedRows { get; init; }
 

@@ -75,6 +75,9 @@ internal sealed class SwitchoverDatabases : IAsyncDisposable
         settings.ReadBufferSize = 1 << 16;
         settings.Enlist = false;
 
+        // Only the detail says which row was refused.
+        settings.IncludeErrorDetail = true;
+
         // A reset would bring the application's defaults back.
         settings.NoResetOnClose = true;
         return Builder(settings.ConnectionString).UsePhysicalConnectionInitializer(

@@ -120,7 +120,10 @@ internal static class SwitchoverSession
 
     /// <summary>The product's error for one of the driver. Classes 22 and 23 are about what a row holds.</summary>
     internal static PgClusterException Failure(string what, Exception cause) => cause is PostgresException { SqlState: ['2', '2' or '3', ..] } data
-        ? new(Reason.DataRejected, $"{what} failed: {data.SqlState} {data.MessageText} -- correct those rows on the source, or what refuses them on the target", cause)
+        ? new(
+            Reason.DataRejected,
+            $"{what} failed: {data.SqlState} {data.MessageText} -- correct those rows on the source, or what refuses them on the target\n{data.Detail ?? data.Where}".TrimEnd(),
+            cause)
         : new(
             cause is PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege } ? Reason.PreflightFailed : Reason.PostgresUnavailable,
             cause is PostgresException server

@@ -42,7 +42,7 @@ public sealed class PostgresInstance : IAsyncLifetime
         .Select(path => Path.Combine(path, "bin"))
         .First(path => File.Exists(Path.Combine(path, "postgres")));
 
-    private string Binaries => _binaries ?? Own;
+    internal string Binaries => _binaries ?? Own;
 
     public async ValueTask InitializeAsync()
     {

@@ -15,6 +15,9 @@ internal sealed class Move : IAsyncDisposable
           + (SELECT count(*) FROM pg_trigger WHERE tgname LIKE '%pgcluster%' AND tgname <> 'pgcluster_switched_over')
         """;
 
+    // Enough to fill and to sum the largest table of a soak.
+    private const string Patience = ";Command Timeout=1200";
+
     private readonly PublishingServers _servers;
     private readonly string _name;
 
@@ -37,9 +40,9 @@ internal sealed class Move : IAsyncDisposable
 
     public string Name => _name;
 
-    public string Source => PostgresInstance.ConnectionString(_servers.Source.Port, _name);
+    public string Source => PostgresInstance.ConnectionString(_servers.Source.Port, _name) + Patience;
 
-    public string Target => PostgresInstance.ConnectionString(_servers.Target.Port, _name);
+    public string Target => PostgresInstance.ConnectionString(_servers.Target.Port, _name) + Patience;
 
     public string SourceAddress => Address(_servers.Source);
 
@@ -87,6 +90,37 @@ internal sealed class Move : IAsyncDisposable
         var report = await RunAsync(rollback, before, meanwhile);
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         return report;
+    }
+
+    /// <summary>Runs it by the command, with 128 MB of heap, and returns its report as text. The token kills it.</summary>
+    public async Task<string> SucceedByCommandAsync(CancellationToken kill, params string[] flags)
+    {
+        var temporary = Directory.CreateTempSubdirectory("pgcluster-it-");
+        try
+        {
+            string[] arguments = ["switchover", "start", "--source", Options.SourceUri, "--target", Options.TargetUri, "--hello-window", "0.4", "--yes", .. flags];
+            var environment = new Dictionary<string, string?> { ["TMPDIR"] = temporary.FullName, ["DOTNET_GCHeapHardLimit"] = "8000000" };
+            var (code, output, error) = await ProgramRunner.RunAsync(
+                new ProgramCommand(TestAgent.Path, arguments) { Environment = environment }, TimeSpan.FromHours(1), TimeProvider.System, kill);
+            Assert.True(code == 0, output + error);
+            return output;
+        }
+        finally
+        {
+            temporary.Delete(recursive: true);
+        }
+    }
+
+    public async Task DefineAsync()
+    {
+        await using var switchover = Open();
+        await switchover.DefineAsync(Options, TestContext.Current.CancellationToken);
+    }
+
+    public async Task CompleteAsync()
+    {
+        await using var switchover = Open();
+        await switchover.CompleteAsync(TestContext.Current.CancellationToken);
     }
 
     public async Task ResetAsync()
@@ -151,7 +185,7 @@ internal sealed class Move : IAsyncDisposable
 
     private static Task<string> SumsAsync(string connectionString) => TwoDatabases.ScalarAsync<string>(connectionString, """
         SELECT string_agg(format('%s %s', c.oid::regclass, (xpath('//s/text()', query_to_xml(format(
-          'SELECT count(*) || '' '' || coalesce(sum((''x'' || left(md5(t::text), 15))::bit(60)::bigint), 0) AS s FROM ONLY %s AS t', c.oid::regclass),
+          'SELECT count(*) || '' '' || coalesce(sum(hashtextextended(t::text, 0)), 0) AS s FROM ONLY %s AS t', c.oid::regclass),
           false, true, '')))[1]), E'\n' ORDER BY c.oid::regclass::text)
         FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
         WHERE c.relkind = 'r' AND n.nspname NOT IN ('pg_catalog', 'information_schema', 'pgcluster_switchover') AND n.nspname NOT LIKE 'pg_toast%'

@@ -102,6 +102,10 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
         await move.OnTargetAsync("CREATE EXTENSION hstore");
         move.Options = move.Options with { Schemas = ["public"] };
         ConnectAs(move, "shop");
+        move.Options = move.Options with { Engine = SwitchoverEngine.Logical };
+        var refusal = (await move.CheckAsync())["LogicalTarget"];
+        Assert.Matches("shop is no superuser.*use the changelog engine", refusal.Evidence + refusal.Remedy);
+        move.Options = move.Options with { Engine = SwitchoverEngine.Changelog };
 
         var report = await move.SucceedAsync();
 
@@ -149,6 +153,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
 
         Assert.Equal(Reason.DataRejected, report.ErrorReason);
         Assert.Matches("public.things.*things_kind_check", report.Error);
+        Assert.Contains("(1, book)", report.Error, StringComparison.Ordinal);
         await move.OnSourceAsync("DELETE FROM things");
         await move.SucceedAsync();
     }

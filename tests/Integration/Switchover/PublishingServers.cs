@@ -17,15 +17,15 @@ public sealed class PublishingServers : IAsyncLifetime
 
     public PostgresInstance Target { get; }
 
-    /// <summary>Two of these major versions.</summary>
-    internal static async Task<PublishingServers> StartAsync(int source, int target)
+    /// <summary>Two of these major versions, with extensions that do not come with the server.</summary>
+    internal static async Task<PublishingServers> StartAsync(int source, int target, params string[] extensions)
     {
         var servers = new PublishingServers(await OfAsync(source), await OfAsync(target));
         await servers.InitializeAsync();
         return servers;
 
-        static async Task<PostgresInstance> OfAsync(int major) => PostgresInstance.Major == major
-            ? new PostgresInstance(_settings) : PostgresInstance.Of(await PostgresVersion.GetAsync(major), _settings);
+        async Task<PostgresInstance> OfAsync(int major) => PostgresInstance.Major == major && extensions.Length == 0
+            ? new PostgresInstance(_settings) : PostgresInstance.Of(await PostgresVersion.GetAsync(major, extensions), _settings);
     }
 
     public async ValueTask InitializeAsync() => await Task.WhenAll(Source.InitializeAsync().AsTask(), Target.InitializeAsync().AsTask());

@@ -29,6 +29,48 @@ public sealed class TrialTests(PublishingServers servers)
         await move.AssertEqualAsync();
     }
 
+    [Theory]
+    [InlineData(SwitchoverEngine.Logical)]
+    [InlineData(SwitchoverEngine.Changelog)]
+    public async Task A_check_finds_the_rows_of_the_table_that_it_looks_into(SwitchoverEngine engine)
+    {
+        await using var move = await Move.CreateAsync(servers, engine, """
+            CREATE TABLE things (id int PRIMARY KEY, kind text); CREATE TABLE kinds (name text PRIMARY KEY);
+            CREATE FUNCTION known(k text) RETURNS boolean LANGUAGE sql STABLE AS 'SELECT EXISTS (SELECT FROM kinds WHERE name = k)';
+            ALTER TABLE things ADD CHECK (known(kind)); INSERT INTO kinds VALUES ('book'); INSERT INTO things SELECT generate_series(1, 5000), 'book';
+            """);
+        move.Options = move.Options with { Jobs = 1 };
+        if (engine == SwitchoverEngine.Logical)
+        {
+            Assert.Contains("things_kind_check", (await move.CheckAsync())["LogicalExpressions"].Evidence, StringComparison.Ordinal);
+            await move.OnSourceAsync("ALTER FUNCTION known SET search_path = public");
+        }
+
+        await move.SucceedAsync(before: "fence", meanwhile: () => move.OnSourceAsync("INSERT INTO kinds VALUES ('pen'); INSERT INTO things VALUES (0, 'pen')"));
+
+        await move.AssertEqualAsync();
+    }
+
+    [Theory]
+    [InlineData(SwitchoverEngine.Logical)]
+    [InlineData(SwitchoverEngine.Changelog)]
+    public async Task A_role_that_gets_in_by_the_socket_alone_is_told_how_to_name_it(SwitchoverEngine engine)
+    {
+        var token = TestContext.Current.CancellationToken;
+        await using var move = await Move.CreateAsync(servers, engine, "CREATE TABLE t (id int PRIMARY KEY)", "INSERT INTO t VALUES (1)");
+        var rules = await TwoDatabases.ScalarAsync<string>(move.Source, "SHOW hba_file");
+        await File.WriteAllLinesAsync(rules, [$"host all {move.Name} all reject", .. await File.ReadAllLinesAsync(rules, token)], token);
+        await move.OnSourceAsync($"CREATE ROLE {move.Name} SUPERUSER LOGIN; SELECT pg_reload_conf()");
+        move.Options = move.Options with { SourceUri = $"postgresql:///{move.Name}?user={move.Name}&port={servers.Source.Port}" };
+        await Poll.UntilAsync("the remedy names the socket", async () => (await move.CheckAsync())["SourceReachable"].Remedy.Contains("add host=/", StringComparison.Ordinal));
+
+        var folder = await TwoDatabases.ScalarAsync<string>(move.Source, "SHOW unix_socket_directories");
+        move.Options = move.Options with { SourceUri = $"{move.Options.SourceUri}&host={folder}" };
+        await move.SucceedAsync();
+
+        await move.AssertEqualAsync();
+    }
+
     [Fact]
     public async Task A_server_that_does_not_get_into_the_other_is_found_and_each_has_its_own_address_on_the_way_back()
     {

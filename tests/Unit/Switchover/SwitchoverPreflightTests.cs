@@ -62,6 +62,7 @@ public sealed class SwitchoverPreflightTests
         ("DatabaseSettings", CheckStatus.Warning, Source(s => s with { Settings = [new("timezone of role app on the whole server", "", "SET timezone = 'UTC'")] }), Schema),
         ("UnknownEncoding", CheckStatus.Warning,
             Source(s => s with { Encoding = "SQL_ASCII", Catalog = Facts.Catalog(Facts.Table("t", Facts.Column("c") with { Binary = false })) }), Facts.Options),
+        ("Locks", CheckStatus.Failed, Source(s => s with { MaxLocks = 0 }), Facts.Options),
         ("Locks", CheckStatus.Warning, Target(s => s with { MaxLocks = 3 }), Facts.Options),
         ("SchemaTool", CheckStatus.Failed, Facts.Good with { DumpMajor = 17 }, Schema),
         ("ChangelogKeys", CheckStatus.Failed, Source(s => s with { Catalog = Facts.Catalog(Facts.Table("t") with { Key = [] }) }), Changelog),
