@@ -5,6 +5,8 @@ namespace PgCluster.Build;
 /// <summary>One short round of every benchmark: whether each still runs and finds its clusters sound. Its times say nothing here.</summary>
 sealed class BenchRound(Repository repository, IReadOnlyDictionary<string, string> environment, TextWriter log)
 {
+    const int TooSlow = 3;
+
     static readonly TimeSpan Budget = TimeSpan.FromMinutes(8);
 
     // The fault suite is a soak of its own, and one fault shows that it runs.
@@ -35,7 +37,7 @@ sealed class BenchRound(Repository repository, IReadOnlyDictionary<string, strin
 
             log.WriteLine($"-- {project}");
             var exit = await Tool.RunAsync(Path.Combine(repository.Output(project), $"PgCluster.Bench.{project}.dll"), arguments, log, Budget, cancellationToken, environment);
-            result = exit == 0 ? result with { Passed = result.Passed + 1 }
+            result = exit is 0 or TooSlow ? result with { Passed = result.Passed + 1 }
                 : result.And(exit is null ? $"{project} did not finish within {Budget.TotalMinutes.ToString(CultureInfo.InvariantCulture)} minutes" : $"{project} ended with exit code {exit}");
         }
 

@@ -57,7 +57,7 @@ else
     }
 }
 
-return rows.All(r => r.Ours.Median <= AllowedMs) ? 0 : 1;
+return rows.All(r => r.Ours.Median <= AllowedMs) ? 0 : 3;
 
 static async Task<(int Count, Samples Ours, Samples Floor)> MeasureAsync(string work, int count, int rounds)
 {

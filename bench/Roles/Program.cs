@@ -83,7 +83,7 @@ else
     }
 }
 
-return rows.All(r => r.Ours.Median <= AllowedMs) ? 0 : 1;
+return rows.All(r => r.Ours.Median <= AllowedMs) ? 0 : 3;
 
 static RoleMember[] After(RoleMember[] members, RolePlan plan) => [.. members.Zip(plan.Members, (m, v) => m with { Role = v.After })];
 

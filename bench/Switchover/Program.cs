@@ -6,10 +6,9 @@ using PgCluster.Client;
 using PgCluster.Playground;
 
 // A switchover of a pgbench database between two servers. First the copy, without load, beside pg_dump and pg_restore; then the stop of writers who
-// change the database through PgBouncer, there and back, with both engines, and with a tenth of the data.
+// change the database through PgBouncer, there and back, with both engines. All of it also with a tenth of the data.
 const string Database = "app";
 const string Peer = "peer";
-string[] copySteps = ["schema", "track", "copy", "indexes"];
 string[] stopSteps = ["stop", "fence", "drain", "sequences", "turn", "open", "flip", "repoint", "resume"];
 var arguments = BenchArguments.Parse(args, ("scale", 50, 10), ("samples", 3, 1), ("rounds", 3, 0), ("writers", 8, 1), ("rate", 1000, 1));
 if (arguments is null)
@@ -22,8 +21,8 @@ var token = stop.Token;
 int[] scales = [arguments["scale"], arguments["scale"] / 10];
 var manager = new PlaygroundManager();
 string[] names = [$"bench{Environment.ProcessId}-old", $"bench{Environment.ProcessId}-new"];
-var ours = new List<OperationReport>();
-var theirs = new List<(double Dump, double Restore)>();
+var ours = scales.ToDictionary(scale => scale, _ => new List<CommandCopy>());
+var theirs = scales.ToDictionary(scale => scale, _ => new List<double>());
 var stops = new List<WriteStop>();
 try
 {
@@ -37,20 +36,18 @@ try
         await old.RecreateAsync(Database, token);
         await DumpAndRestore.RunAsync("pgbench", old.Environment(Database), token, "-i", "-q", "-s", FormattableString.Invariant($"{scale}"));
         await old.ExecuteAsync(Database, token, Writers.Ledger, "CHECKPOINT");
+        for (var i = 0; i < arguments["samples"]; i++)
+        {
+            // Whoever goes first in a round goes second in the next.
+            foreach (var isOurs in i % 2 == 0 ? [false, true] : new[] { true, false })
+            {
+                await (isOurs ? CopyOursAsync(old, fresh, scale) : CopyTheirsAsync(old, fresh, scale));
+            }
+        }
+
         await old.RenameAsync(Database, Kept(scale), token);
     }
 
-    await old.RenameAsync(Kept(scales[0]), Database, token);
-    for (var i = 0; i < arguments["samples"]; i++)
-    {
-        // Whoever goes first in a round goes second in the next.
-        foreach (var isOurs in i % 2 == 0 ? [false, true] : new[] { true, false })
-        {
-            await (isOurs ? CopyOursAsync(old, fresh) : CopyTheirsAsync(old, fresh));
-        }
-    }
-
-    await old.RenameAsync(Database, Kept(scales[0]), token);
     (SwitchoverEngine Engine, int Scale)[] kinds =
         [.. scales.SelectMany(scale => new[] { (SwitchoverEngine.Logical, scale), (SwitchoverEngine.Changelog, scale) })];
     for (var i = 0; i < arguments["rounds"]; i++)
@@ -82,9 +79,13 @@ finally
     }
 }
 
-var ourCopy = new Samples("ours: schema, track, copy, indexes", "s", [.. ours.Select(r => copySteps.Sum(name => Seconds(r, name)))]);
-var theirCopy = new Samples("peer: pg_dump -Fd -j2, pg_restore -j2", "s", [.. theirs.Select(t => t.Dump + t.Restore)]);
-var copyRatio = ourCopy.Median / theirCopy.Median;
+var copies = scales.Select(scale => (
+    Scale: scale,
+    Ours: new Samples("ours: schema, track, copy, indexes", "s", [.. ours[scale].Select(c => c.StepSeconds.Values.Sum())]),
+    Theirs: new Samples("peer: pg_dump -Fd -j2, pg_restore -j2", "s", [.. theirs[scale]]),
+    Steps: CommandCopy.Steps.Select(name => new Samples(name, "s", [.. ours[scale].Select(c => c.StepSeconds[name])])),
+    Memory: new Samples("peak memory", "MB", [.. ours[scale].Select(c => c.PeakMegabytes)]))).ToArray();
+var memoryRatio = copies[0].Memory.Median / copies[1].Memory.Median;
 var gaps = stops.GroupBy(s => (s.Engine, s.Scale)).Select(group => (
     group.Key.Engine,
     group.Key.Scale,
@@ -99,32 +100,36 @@ if (arguments.Json)
     {
         bench = "switchover",
         machine = BenchOutput.Machine(),
-        scale = arguments["scale"],
-        copy_ours_s = ourCopy.ToJson(),
-        copy_theirs_s = theirCopy.ToJson(),
-        copy_ratio = Samples.Round(copyRatio),
+        copy = copies.Select(c => new
+        {
+            c.Scale, ours_s = c.Ours.ToJson(), theirs_s = c.Theirs.ToJson(), ratio = Samples.Round(c.Ours.Median / c.Theirs.Median),
+            steps_s = c.Steps.ToDictionary(s => s.Name, s => s.ToJson()), peak_mb = c.Memory.ToJson(),
+        }),
         copy_ratio_allowed = 1.0,
-        copy_ours_steps = ours.Select(r => copySteps.ToDictionary(name => name, name => Samples.Round(Seconds(r, name)))),
-        copy_theirs_steps = theirs.Select(t => new { dump = Samples.Round(t.Dump), restore = Samples.Round(t.Restore) }),
+        memory_ratio = Samples.Round(memoryRatio),
+        memory_ratio_allowed = 1.2,
         write_stop = gaps.Select(g => new
         {
             engine = g.Engine.ToString(), g.Scale, gap_ms = g.Gap.ToJson(), paused_ms = g.Paused.ToJson(), changes_per_second = g.Rate.ToJson(),
             steps_ms = g.Steps.ToDictionary(s => s.Name, s => s.ToJson()),
         }),
-        write_stop_allowed_ms = 500,
+        write_stop_allowed_ms = 300,
         lost_or_doubled = harm,
     });
 }
 else
 {
-    Console.Out.WriteLine($"Copy of pgbench at scale {arguments["scale"]}, two jobs\n");
-    BenchOutput.Table(ourCopy, theirCopy);
-    Console.Out.WriteLine(FormattableString.Invariant($"ratio of the medians: {copyRatio:0.00} (at most 1)\n"));
-    BenchOutput.Table([.. copySteps.Select(name => new Samples(name, "s", [.. ours.Select(r => Seconds(r, name))])),
-        new Samples("pg_dump", "s", [.. theirs.Select(t => t.Dump)]), new Samples("pg_restore", "s", [.. theirs.Select(t => t.Restore)])]);
+    foreach (var copy in copies)
+    {
+        Console.Out.WriteLine($"Copy of pgbench at scale {copy.Scale}, two jobs\n");
+        BenchOutput.Table([copy.Ours, .. copy.Steps, copy.Memory, copy.Theirs]);
+        Console.Out.WriteLine(FormattableString.Invariant($"ratio of the medians: {copy.Ours.Median / copy.Theirs.Median:0.00} (at most 1)\n"));
+    }
+
+    Console.Out.WriteLine(FormattableString.Invariant($"ratio of the peak memory with ten times the rows: {memoryRatio:0.00} (at most 1.2)\n"));
     if (gaps.Length > 0)
     {
-        Console.Out.WriteLine($"Write stop through PgBouncer, {arguments["writers"]} writers, {arguments["rate"]} changes a second (median at most 500 ms)\n");
+        Console.Out.WriteLine($"Write stop through PgBouncer, {arguments["writers"]} writers, {arguments["rate"]} changes a second (median at most 300 ms)\n");
         BenchOutput.Table([.. gaps.SelectMany(g => new[] { g.Gap, g.Paused, g.Rate })]);
         Console.Out.WriteLine("Medians of the steps of the write stop, in ms\n");
         BenchOutput.Table(
@@ -136,25 +141,25 @@ else
 
 return harm == 0 ? 0 : 1;
 
-async Task CopyTheirsAsync(Site source, Site target)
+async Task CopyTheirsAsync(Site source, Site target, int scale)
 {
     await target.RecreateAsync(Peer, token);
     await source.ExecuteAsync("postgres", token, "CHECKPOINT");
     var (dump, restore) = await DumpAndRestore.MoveAsync(source, target, Database, Peer, token);
-    theirs.Add((dump, restore));
+    theirs[scale].Add(dump + restore);
     BenchOutput.Progress(FormattableString.Invariant($"peer copied in {dump + restore:0.0} s ({dump:0.0} + {restore:0.0})"));
     await target.ExecuteAsync("postgres", token, $"DROP DATABASE {Peer}");
 }
 
-async Task CopyOursAsync(Site source, Site target)
+async Task CopyOursAsync(Site source, Site target, int scale)
 {
     await target.RecreateAsync(Database, token);
     await source.ExecuteAsync("postgres", token, "CHECKPOINT");
     var switchover = await DefineAsync(source, target, SwitchoverEngine.Logical, SwitchoverStop.ReadOnly);
     await using var switchoverGuard = switchover;
-    var report = await MoveAsync(switchover, null, rollback: false, null);
-    ours.Add(report);
-    BenchOutput.Progress(FormattableString.Invariant($"ours copied in {copySteps.Sum(name => Seconds(report, name)):0.0} s"));
+    var copy = await CommandCopy.RunAsync(source.Uri(Database), target.Uri(Database), token);
+    ours[scale].Add(copy);
+    BenchOutput.Progress(FormattableString.Invariant($"ours copied in {copy.StepSeconds.Values.Sum():0.0} s with {copy.PeakMegabytes:0} MB"));
 
     await MoveAsync(switchover, null, rollback: true, null);
     await switchover.CompleteAsync(token);
