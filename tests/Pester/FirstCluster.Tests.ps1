@@ -38,9 +38,10 @@ Describe 'The first cluster' -Tag Cluster -Skip:(-not $possible) {
         $seen.ObserverKey | Should -Be 'pgcluster 600'
     }
 
-    It 'warns of a password that goes to etcd in clear text' {
+    It 'warns of a password that goes to etcd in clear text, and refuses it where certificates have roles' {
         $seen.Plain -match '^StoreQuorum Passed' | Should -Not -BeNullOrEmpty
         $seen.Plain | Should -Contain "StoreTls Warning etcd's password goes to http://10.0.0.13:2479 in clear text"
+        $seen.PlainWithOperators | Should -BeLike '*password would go to http://10.0.0.13:2479 in clear text; expected https://*'
     }
 
     It 'goes on serving with a certificate whose key is missing, and says so' {

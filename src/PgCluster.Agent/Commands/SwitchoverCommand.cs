@@ -35,20 +35,9 @@ internal static class SwitchoverCommand
             LockTimeout = parsed.GetValue(_lockTimeout) ?? limits.LockTimeout,
             LeaderTimeout = parsed.GetValue(_leaderTimeout) ?? limits.LeaderTimeout,
         };
-        var (source, target) = (parsed.GetValue(_source)!, parsed.GetValue(_target)!);
-        if (HasPassword(source) || HasPassword(target))
-        {
-            Console.Error.WriteLine("warning: everybody on this machine can read a password among the arguments -- leave it out, and name a password file by PGPASSFILE, or write ~/.pgpass");
-        }
-
-        return SwitchoverClient.Open(source, target, limits);
+        PasswordArguments.Hide();
+        return SwitchoverClient.Open(parsed.GetValue(_source)!, parsed.GetValue(_target)!, limits);
     }
-
-    /// <summary>Whether a URI has a password, as user:password@host or as a parameter.</summary>
-    internal static bool HasPassword(string uri) =>
-        uri.Contains("password=", StringComparison.Ordinal)
-        || (uri.IndexOf("://", StringComparison.Ordinal) is >= 0 and var scheme && uri[(scheme + 3)..].Split('/', '?')[0] is var authority && authority.LastIndexOf('@') is > 0 and var at
-            && authority[..at].Contains(':', StringComparison.Ordinal));
 
     private static Command Define()
     {

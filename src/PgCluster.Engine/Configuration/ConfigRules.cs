@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Net;
+using PgCluster.Engine.Membership;
 using PgCluster.Engine.Rejoin;
 
 namespace PgCluster.Engine.Configuration;
@@ -18,6 +19,7 @@ internal static class ConfigRules
             .. Operators(tls),
             .. AllOrNone(("etcd.cert_file", etcd.CertFile), ("etcd.key_file", etcd.KeyFile)),
             .. AllOrNone(("etcd.user", etcd.User), ("etcd.password_file", etcd.PasswordFile)),
+            .. EtcdPasswordHidden(config),
             .. NodesApart(config),
             .. Unique("poolers", config.Poolers.Select(pooler => pooler.Name)),
             .. Unique("notifications", config.Notifications.Select(receiver => receiver.Name)),
@@ -62,6 +64,11 @@ internal static class ConfigRules
             yield return new(["tls.data_loss_operators", "tls.operators"], $"tls.data_loss_operators has {TomlText.Quote(name)}; expected names that stand in tls.operators too");
         }
     }
+
+    // Whoever overhears that password needs no operator's certificate. A file without operators may be older than this rule, and gets a warning.
+    static IEnumerable<ConfigViolation> EtcdPasswordHidden(ClusterConfig config) => config.Tls.Operators.Count == 0 || config.Etcd.User.Length == 0 ? []
+        : config.Etcd.Endpoints.Where(endpoint => new Uri(endpoint) is { Scheme: "http" } uri && !NewServerAccess.IsLoopback(uri.IdnHost)).Select(endpoint =>
+            new ConfigViolation(["etcd.endpoints", "etcd.user"], $"etcd's password would go to {endpoint} in clear text; expected https:// where tls.operators is set"));
 
     static IEnumerable<ConfigViolation> Unique(string section, IEnumerable<string> names)
     {

@@ -61,6 +61,8 @@ try {
     Set-Content plain.password s3cret
     Set-Content plain.toml "[cluster]`nname = 'plain'`n[etcd]`nendpoints = ['$plain']`nuser = 'root'`npassword_file = 'plain.password'"
     $seen.Plain = Test-PgCluster -ConfigFile plain.toml -Detailed | ForEach-Object { "$($_.Name) $($_.Status) $($_.Evidence)" }
+    Add-Content plain.toml "[tls]`nca_file = 'ca.crt'`ncert_file = 'ann.crt'`nkey_file = 'ann.key'`noperators = ['ann']"
+    $seen.PlainWithOperators = try { Get-PgCluster -ConfigFile plain.toml -ErrorAction Stop } catch { "$_" }
 
     # A certificate that ends soon, whose key comes late; then the renewal as its page has it.
     $seen.Pids = (Get-PgDaemon).Pid

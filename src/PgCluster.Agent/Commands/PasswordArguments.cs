@@ -1,0 +1,48 @@
+using System.Globalization;
+using System.Runtime.InteropServices;
+using System.Text;
+
+namespace PgCluster.Agent.Commands;
+
+/// <summary>
+/// Takes URIs with a password out of the process list, where every user could read them for the hours of a move.
+/// A refusal would come just as late, and would break scripts.
+/// </summary>
+internal static class PasswordArguments
+{
+    // arg_start is field 48 of /proc/PID/stat, and the first one after the program's name is field 3.
+    private const int StartField = 48 - 3;
+
+    /// <summary>Overwrites such arguments with x, and warns: until now they could be read.</summary>
+    internal static void Hide()
+    {
+        if (!Array.Exists(Environment.GetCommandLineArgs(), HasPassword))
+        {
+            return;
+        }
+
+        if (OperatingSystem.IsLinux())
+        {
+            var address = nint.Parse(File.ReadAllText("/proc/self/stat").Split(") ")[^1].Split(' ')[StartField], CultureInfo.InvariantCulture);
+
+            // Latin-1 keeps one character for each byte.
+            var arguments = Encoding.Latin1.GetString(File.ReadAllBytes("/proc/self/cmdline")).Split('\0');
+            var hidden = Encoding.Latin1.GetBytes(string.Join('\0', arguments.Select(a => HasPassword(a) ? new string('x', a.Length) : a)));
+
+            // Sandboxes that imitate /proc have 0 there.
+            if (address != 0)
+            {
+                Marshal.Copy(hidden, 0, address, hidden.Length);
+            }
+        }
+
+        Console.Error.WriteLine(
+            "warning: while this starts, everybody on this machine can read a password among the arguments -- leave it out, and name a password file by PGPASSFILE, or write ~/.pgpass");
+    }
+
+    /// <summary>Whether a URI has a password, as user:password@host or as a parameter.</summary>
+    internal static bool HasPassword(string uri) =>
+        uri.Contains("password=", StringComparison.Ordinal)
+        || (uri.IndexOf("://", StringComparison.Ordinal) is >= 0 and var scheme && uri[(scheme + 3)..].Split('/', '?')[0] is var authority && authority.LastIndexOf('@') is > 0 and var at
+            && authority[..at].Contains(':', StringComparison.Ordinal));
+}
