@@ -17,8 +17,8 @@ internal sealed record CommandCopy(Dictionary<string, double> StepSeconds, doubl
         await using var kill = cancellationToken.Register(process.Kill);
         var said = Task.WhenAll(process.StandardOutput.ReadToEndAsync(cancellationToken), process.StandardError.ReadToEndAsync(cancellationToken));
         var peak = await PeakBytesAsync(process, cancellationToken);
-        using var report = process.ExitCode == 0 ? JsonDocument.Parse((await said)[0]) : throw new InvalidOperationException(string.Concat(await said));
-        var seconds = report.RootElement.GetProperty("steps").EnumerateArray()
+        using var json = process.ExitCode == 0 ? JsonDocument.Parse((await said)[0]) : throw new InvalidOperationException(string.Concat(await said));
+        var seconds = json.RootElement.GetProperty("report").GetProperty("steps").EnumerateArray()
             .ToLookup(step => step.GetProperty("name").GetString(), step => step.GetProperty("elapsed_seconds").GetDouble());
         return new(Steps.ToDictionary(name => name, name => seconds[name].Single()), peak / 1e6);
     }
