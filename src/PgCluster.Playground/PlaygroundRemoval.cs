@@ -50,14 +50,34 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
         }
 
         progress?.Report($"Deleting {_paths.Root}");
-        await ProgramRunner.RunCheckedAsync(
-            new ProgramCommand("rm", ["-rf", _paths.Root]) { Account = home.Account, WorkingDirectory = "/" },
-            Reason.PlaygroundFailed, DeleteBudget, time, cancellationToken).ConfigureAwait(false);
+
+        // Its state goes last: without that file, what could not be deleted is no playground and still takes its name.
+        await DeleteAsync(
+            new("find", [_paths.Root, "-mindepth", "1", "-maxdepth", "1", "!", "-name", PlaygroundState.FileName, "-exec", "rm", "-rf", "{}", "+"]),
+            cancellationToken).ConfigureAwait(false);
+        await DeleteAsync(new("rm", ["-rf", _paths.Root]), cancellationToken).ConfigureAwait(false);
 
         IEnumerable<ProcessIdentity> FindPostmasters() =>
             directories.Select(DataDirectoryProcesses.FindPostmaster).OfType<ProcessIdentity>();
 
         IEnumerable<ProcessIdentity> FindBackends() => directories.SelectMany(DataDirectoryProcesses.FindAll);
+    }
+
+    /// <summary>As the playground's user: root would follow that user's links.</summary>
+    private async Task DeleteAsync(ProgramCommand command, CancellationToken cancellationToken)
+    {
+        var result = await ProgramRunner.RunAsync(
+            command with { Account = home.Account, WorkingDirectory = "/" }, DeleteBudget, time, cancellationToken).ConfigureAwait(false);
+        if (result.ExitCode != 0 && Directory.Exists(_paths.Root))
+        {
+            throw new PgClusterException(
+                Reason.PlaygroundFailed,
+                $"Playground {state.Name} is stopped, but it holds files that its user cannot delete. Move or delete them, "
+                    + $"then remove the playground again.\n{result.Error.Trim()}")
+            {
+                Target = state.Name,
+            };
+        }
     }
 
     private Func<IEnumerable<ProcessIdentity>> FindStarted(Func<string, bool> isWanted) => () => state.BootId != BootId.Current

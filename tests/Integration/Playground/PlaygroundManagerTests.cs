@@ -127,6 +127,26 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
     }
 
     [Fact]
+    [Trait("Run", "all")]
+    public async Task A_file_that_cannot_be_deleted_is_named_and_the_removal_can_be_repeated()
+    {
+        var info = await CreateAsync();
+        var folder = Directory.CreateDirectory(Path.Combine(info.Path, "ca"));
+        var key = Path.Combine(folder.FullName, "ca.key");
+        await File.WriteAllTextAsync(key, "", Token);
+        folder.UnixFileMode &= ~UnixFileMode.UserWrite;
+
+        var error = await Assert.ThrowsAsync<PgClusterException>(() => _lab.Manager().RemoveAsync(info.Name, null, Token));
+
+        Assert.Contains(folder.FullName, error.Message, StringComparison.Ordinal);
+        Assert.False((await _lab.Manager().GetAsync(info.Name, Token)).Running);
+        folder.UnixFileMode |= UnixFileMode.UserWrite;
+        File.Delete(key);
+        await _lab.Manager().RemoveAsync(info.Name, null, Token);
+        _lab.AssertGone(info.Name, info.Processes.Select(process => process.Pid));
+    }
+
+    [Fact]
     public async Task The_same_name_twice_is_an_error_and_the_first_goes_on()
     {
         var info = await CreateAsync();
