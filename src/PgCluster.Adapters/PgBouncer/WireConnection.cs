@@ -108,6 +108,12 @@ internal sealed class WireConnection : IAsyncDisposable
                 throw new TlsException(exception);
             }
 
+            // .NET reports a missing file as "Cannot assign requested address".
+            if (address.IsSocket && exception is SocketException { SocketErrorCode: SocketError.AddressNotAvailable })
+            {
+                throw new IOException("there is no such socket: PgBouncer is not running, or its unix_socket_dir is not poolers.socket_directory", exception);
+            }
+
             if (exception is SocketException or ArgumentException or FormatException or OverflowException)
             {
                 throw new IOException(exception.Message, exception);

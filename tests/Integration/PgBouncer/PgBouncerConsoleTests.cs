@@ -449,6 +449,10 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         Assert.Equal(Reason.PoolerUnreachable, error.Reason);
         Assert.Equal(bouncer.Socket.ToString(), error.Target);
 
+        File.Delete(bouncer.Socket.ToString());
+        error = await Assert.ThrowsAsync<PgClusterException>(() => console.ShowDatabasesAsync(Token));
+        Assert.Contains("there is no such socket", error.Message, StringComparison.Ordinal);
+
         await bouncer.StartAsync();
         await AssertServesAsync(bouncer, console);
     }
