@@ -1,6 +1,8 @@
 using System.Globalization;
 using PgCluster.Adapters;
 using PgCluster.Adapters.PgBouncer;
+using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Topology;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -43,6 +45,7 @@ public sealed class PoolerOperationTests(ClusterLab lab)
     public async Task A_watch_tells_of_every_pause_of_a_failover_and_of_its_end()
     {
         await lab.WaitUntilSoundAsync();
+        await WaitUntilPausesAreRegisteredAsync();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(Token);
         var events = new List<ClusterEvent>();
         var begun = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -82,6 +85,19 @@ public sealed class PoolerOperationTests(ClusterLab lab)
             {
                 return [.. events.Where(e => e.Kind == kind)];
             }
+        }
+    }
+
+    /// <summary>A keeper answers first and writes to etcd afterwards: a new watch could still hear of an earlier test's pause.</summary>
+    private async Task WaitUntilPausesAreRegisteredAsync()
+    {
+        foreach (var pooler in await lab.Cluster.GetPoolersAsync(Token))
+        {
+            await Poll.UntilAsync(
+                $"etcd has the end of the last pause of {pooler.Name}",
+                async () => await lab.Store.GetAsync(StoreKeys.Poolers + pooler.Name, Token) is { } entry
+                    && PoolerRegistration.FromJson(entry.Value) is { LastPause: var last and not { Until: null } }
+                    && last?.Id == pooler.LastPause?.Id);
         }
     }
 
