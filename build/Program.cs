@@ -60,17 +60,18 @@ try
             }
 
         case "demo" when words.Count == 0:
-            await BuildAsync("build/Module.slnf");
+            // Leaves the analyzers out, which take most of a build's time, in a way that makes the next ordinary build run them.
+            await BuildAsync("build/Module.slnf", "-p:IsImplicitlyTriggeredBuild=true", "-p:OptimizeImplicitlyTriggeredBuild=true");
             return await new Demo(repository, pwsh, json, log).RunAsync(cancelled.Token);
         default:
             await Console.Error.WriteLineAsync($"'{string.Join(' ', args)}' is no task: './build.sh help' has them.");
             return 2;
     }
 
-    async Task BuildAsync(string solution)
+    async Task BuildAsync(string solution, params string[] options)
     {
         log.WriteLine($"building {solution}");
-        await Tool.DotnetAsync(["build", repository.Path(solution), "-c", Repository.Configuration], log, cancelled.Token);
+        await Tool.DotnetAsync(["build", repository.Path(solution), "-c", Repository.Configuration, .. options], log, cancelled.Token);
     }
 }
 catch (BuildException e)
