@@ -225,6 +225,22 @@ Describe 'A switchover in the background' -Tag Cluster {
     }
 }
 
+Describe 'A switchover to a new server' -Tag Cluster {
+    AfterAll { Remove-PgPlayground "$name-new" -Confirm:$false -ErrorAction Ignore }
+
+    It 'takes the roles along on request, with their passwords' {
+        $empty = (New-PgPlayground "$name-new" -Nodes 1).Servers[0].Uri -replace '/[^/]*$'
+        $old, $null = New-DatabasePair
+        Invoke-Sql $old "create role clerk login password 'paperclip'; grant select on orders to clerk"
+        Invoke-Sql "$empty/postgres" 'create database shop'
+
+        $switchover = New-PgSwitchover $old "$empty/shop" -CopySchema -CopyRoles -Engine Changelog -Stop ReadOnly -Limit $quick
+        ($switchover | Start-PgSwitchover -Limit $quick -Wait -Confirm:$false).Outcome | Should -Be 'Succeeded'
+
+        Invoke-Sql ("$empty/shop" -replace '//.*@', '//clerk:paperclip@') 'select count(*) from orders' | Should -Be 1000
+    }
+}
+
 Describe 'A switchover by the poolers of a cluster' -Tag Cluster {
     It 'leads their clients to the other database, and back' {
         $app = "$server/app"

@@ -12,9 +12,6 @@ internal static class FactsReader
     /// <summary>Table of an earlier run's state, in <see cref="CatalogReader.OwnSchema"/>.</summary>
     public const string StateTable = "state";
 
-    /// <summary>Advisory lock that a run holds in its source.</summary>
-    public const long RunLock = 4370;
-
     private const int StatementSeconds = 15;
     private const int TablesAtOnce = 100;
 
