@@ -19,7 +19,7 @@ sealed class BenchRound(Repository repository, IReadOnlyDictionary<string, strin
         ["Pacemaker"] = ["--rounds", "1"],
         ["Roles"] = [],
         ["Switchover"] = ["--scale", "10", "--samples", "1", "--rounds", "1"],
-        ["Unplanned"] = ["--rounds", "1"],
+        ["Unplanned"] = ["--rounds", "1", "--warmup", "5"],
     };
 
     /// <summary>Runs them one after the other.</summary>

@@ -72,5 +72,5 @@ async Task<int> RunAsync(HostNetwork network, CancellationToken cancellationToke
         await MarkdownFile.WriteAsync(file, "unplanned", report.ToMarkdown());
     }
 
-    return failed || !report.IsGood ? 1 : 0;
+    return failed || !report.IsSound ? 1 : report.IsGood ? 0 : 3;
 }

@@ -10,8 +10,11 @@ internal sealed class UnplannedReport(
     private static readonly string[] Head =
         ["", "rounds", "gap s, median", "least", "most", "client errors, most", "hung", "lost", "doubled", "target s", "reached"];
 
-    /// <summary>True when every round was measured and every target of ours is reached.</summary>
-    public bool IsGood => trials.All(trial => trial.Failure is null) && Cells().All(cell => cell.Missed.Count == 0);
+    /// <summary>True when every round was measured and our clients came to no harm, however long they waited.</summary>
+    public bool IsSound => trials.All(trial => trial.Failure is null) && Cells().All(cell => cell.Missed is [] or ["gap"]);
+
+    /// <summary>True when it was quick enough too.</summary>
+    public bool IsGood => IsSound && Cells().All(cell => cell.Missed.Count == 0);
 
     public void Show()
     {
