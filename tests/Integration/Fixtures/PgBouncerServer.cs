@@ -3,6 +3,7 @@ using Npgsql;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Pooling;
+using PgCluster.Playground;
 
 namespace PgCluster.Tests.Integration.Fixtures;
 
@@ -16,11 +17,11 @@ internal sealed class PgBouncerServer : IAsyncDisposable
 
     private static readonly Lazy<string> _version = new(() =>
     {
-        using var process = System.Diagnostics.Process.Start(new System.Diagnostics.ProcessStartInfo("pgbouncer", "--version") { RedirectStandardOutput = true })!;
+        using var process = System.Diagnostics.Process.Start(new System.Diagnostics.ProcessStartInfo(PlaygroundPrograms.Find().PgBouncer, "--version") { RedirectStandardOutput = true })!;
         return process.StandardOutput.ReadToEnd().Split([' ', '\n'])[1];
     });
 
-    private string _program = "pgbouncer";
+    private string _program = PlaygroundPrograms.Find().PgBouncer;
     private string _more = "";
     private bool _daemon;
 

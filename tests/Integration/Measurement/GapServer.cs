@@ -2,6 +2,7 @@ using System.Globalization;
 using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
+using PgCluster.Playground;
 using PgCluster.Tests.Integration.Fixtures;
 using OsProcess = System.Diagnostics.Process;
 
@@ -50,7 +51,7 @@ public sealed class GapServer : IAsyncLifetime
             admin_users = postgres
             pool_mode = transaction
             """));
-        _pooler = OsProcess.Start(new ProgramCommand("pgbouncer", ["-q", ini]) { Account = _account, WorkingDirectory = _root }.ToStartInfo())!;
+        _pooler = OsProcess.Start(new ProgramCommand(PlaygroundPrograms.Find().PgBouncer, ["-q", ini]) { Account = _account, WorkingDirectory = _root }.ToStartInfo())!;
         await Poll.UntilAsync("PgBouncer serves", async () =>
         {
             try
