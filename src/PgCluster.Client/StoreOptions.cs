@@ -24,7 +24,7 @@ internal static class StoreOptions
                 ? new GrpcTlsOptions(etcd.CaFile, etcd.CertFile.Length > 0 ? etcd.CertFile : null, etcd.KeyFile.Length > 0 ? etcd.KeyFile : null)
                 : null,
             Timeout = etcd.Timeout,
-            DialTimeout = etcd.DialTimeout,
+            ConnectTimeout = etcd.DialTimeout,
             KeepAliveTime = etcd.KeepAliveTime,
             KeepAliveTimeout = etcd.KeepAliveTimeout,
         };

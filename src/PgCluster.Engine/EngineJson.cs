@@ -31,6 +31,8 @@ namespace PgCluster.Engine;
 [JsonSerializable(typeof(Membership.ClusterIdentity))]
 [JsonSerializable(typeof(Membership.MemberRecord))]
 [JsonSerializable(typeof(Membership.NodeSurvey))]
+[JsonSerializable(typeof(Store.LockHolder))]
+[JsonSerializable(typeof(Store.LockRecord))]
 [JsonSerializable(typeof(string))]
 [JsonSerializable(typeof(Pacemaker.PendingCleanup))]
 [JsonSerializable(typeof(Roles.RoleRecord))]

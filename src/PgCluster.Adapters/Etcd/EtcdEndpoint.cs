@@ -19,7 +19,7 @@ internal sealed class EtcdEndpoint : IDisposable
     private readonly TimeProvider _time;
     private readonly TimeSpan _patience;
     private readonly Lock _gate = new();
-    private Task<bool>? _probe;
+    private Task _probe = Task.CompletedTask;
     private long _aliveAt;
 
     public EtcdEndpoint(Uri address, EtcdOptions options, TimeProvider time)
@@ -27,14 +27,7 @@ internal sealed class EtcdEndpoint : IDisposable
         _time = time;
         _patience = options.ProbeInterval;
         Name = EtcdOptions.NameOf(address);
-        _channel = GrpcConnection.Open(address, new GrpcConnectionOptions
-        {
-            ConnectTimeout = options.DialTimeout,
-            KeepAliveTime = options.KeepAliveTime,
-            KeepAliveTimeout = options.KeepAliveTimeout,
-            Tls = options.Tls,
-            MaxReceiveMessageSize = LargestAnswer,
-        });
+        _channel = GrpcConnection.Open(address, options with { MaxReceiveMessageSize = LargestAnswer });
         Keys = new KV.KVClient(_channel);
         Leases = new Lease.LeaseClient(_channel);
         Watches = new Watch.WatchClient(_channel);
@@ -59,25 +52,20 @@ internal sealed class EtcdEndpoint : IDisposable
         timeout, _time, call => _maintenance.StatusAsync(new StatusRequest(), call), string.IsNullOrEmpty(token) ? null : new Metadata { { "token", token } }, cancellationToken);
 
     /// <summary>
-    /// Whether the member still answers. A host that lost its power never closes its connections, and HTTP/2's own pings may not be sent often
-    /// enough (etcd refuses them): a watch would follow a dead member for half a minute. Many watches share one question.
+    /// Fails when the member no longer answers. A host that lost its power never closes its connections, and HTTP/2's own pings may not be sent often
+    /// enough (etcd refuses them): a watch would follow a dead member for half a minute. Many watches share one question and one timer.
     /// </summary>
-    public Task<bool> IsAliveAsync()
+    public async Task UntilSilentAsync(CancellationToken cancellationToken)
     {
-        lock (_gate)
+        while (true)
         {
-            if (_probe is { IsCompleted: false })
+            Task probe;
+            lock (_gate)
             {
-                return _probe;
+                probe = _probe = _probe.IsCompleted ? ProbeAsync() : _probe;
             }
 
-            var aliveAt = Volatile.Read(ref _aliveAt);
-            if (aliveAt != 0 && _time.GetElapsedTime(aliveAt) < _patience / 2)
-            {
-                return Task.FromResult(true);
-            }
-
-            return _probe = ProbeAsync();
+            await probe.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -86,18 +74,20 @@ internal sealed class EtcdEndpoint : IDisposable
 
     public void Dispose() => _channel.Dispose();
 
-    private async Task<bool> ProbeAsync()
+    private async Task ProbeAsync()
     {
         try
         {
-            await GetStatusAsync(token: null, _patience, CancellationToken.None).ConfigureAwait(false);
-            Heard();
-            return true;
+            if (_time.GetElapsedTime(Volatile.Read(ref _aliveAt)) >= _patience / 2)
+            {
+                await GetStatusAsync(token: null, _patience, CancellationToken.None).ConfigureAwait(false);
+            }
         }
-        catch (Exception e) when (e is RpcException or ObjectDisposedException)
+        catch (RpcException e) when (e.StatusCode != StatusCode.DeadlineExceeded && !e.IsUnreachable())
         {
-            // Any answer but silence and a broken connection proves life.
-            return e is RpcException { StatusCode: not StatusCode.DeadlineExceeded } answer && !answer.IsUnreachable();
+            // Any answer proves life.
         }
+
+        await Task.Delay(_patience, _time).ConfigureAwait(false);
     }
 }

@@ -32,19 +32,6 @@ internal sealed class EtcdKeyspace(string prefix)
     /// <summary>A key of etcd without the namespace.</summary>
     public string FromWire(ByteString key) => System.Text.Encoding.UTF8.GetString(key.Span[_prefixBytes..]);
 
-    private static ByteString EndOf(ByteString first)
-    {
-        var end = first.ToByteArray();
-        for (var i = end.Length - 1; i >= 0; i--)
-        {
-            if (end[i] < 0xff)
-            {
-                end[i]++;
-                return ByteString.CopyFrom(end, 0, i + 1);
-            }
-        }
-
-        // Nothing sorts behind 0xff...ff: etcd reads a single zero byte as "to the end".
-        return Zero;
-    }
+    // UTF-8 has no byte 0xFF, so the last one can always be raised.
+    private static ByteString EndOf(ByteString first) => ByteString.CopyFrom([.. first.Span[..^1], (byte)(first.Span[^1] + 1)]);
 }

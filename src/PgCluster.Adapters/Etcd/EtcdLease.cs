@@ -148,7 +148,7 @@ internal sealed class EtcdLease : IStoreLease
                         var (headers, newToken) = await _client.PrepareStreamAsync(running.Token).ConfigureAwait(false);
                         token = newToken;
                         endpoint = _client.Current;
-                        var limit = new StreamLimit(Patience(failures), _client.Time, running.Token);
+                        var limit = new TimeLimit(Patience(failures), _client.Time, running.Token);
                         stream = new KeepAliveStream(endpoint, token, headers, limit);
                     }
 
@@ -191,11 +191,8 @@ internal sealed class EtcdLease : IStoreLease
                         _client.MoveAwayFrom(endpoint);
                     }
 
-                    if (stream is not null)
-                    {
-                        stream.Dispose();
-                        stream = null;
-                    }
+                    stream?.Dispose();
+                    stream = null;
                 }
 
                 if (++failures % _client.Endpoints.Count == 0)
@@ -210,10 +207,7 @@ internal sealed class EtcdLease : IStoreLease
         }
         finally
         {
-            if (stream is not null)
-            {
-                stream.Dispose();
-            }
+            stream?.Dispose();
         }
     }
 
@@ -226,7 +220,7 @@ internal sealed class EtcdLease : IStoreLease
     }
 
     /// <summary>One stream to one member; given up with the first answer that does not come.</summary>
-    private sealed class KeepAliveStream(EtcdEndpoint endpoint, string? token, Metadata headers, StreamLimit limit) : IDisposable
+    private sealed class KeepAliveStream(EtcdEndpoint endpoint, string? token, Metadata headers, TimeLimit limit) : IDisposable
     {
         private readonly AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> _call = endpoint.Leases.LeaseKeepAlive(headers, cancellationToken: limit.Token);
 
@@ -237,14 +231,15 @@ internal sealed class EtcdLease : IStoreLease
         /// <summary>Renews, and returns the time the lease has from now; zero when it is gone.</summary>
         public async Task<TimeSpan> RenewAsync(long id, TimeSpan patience)
         {
-            limit.Expect(patience);
+            limit.Restart(patience);
             await _call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = id }, limit.Token).ConfigureAwait(false);
             if (!await _call.ResponseStream.MoveNext(limit.Token).ConfigureAwait(false))
             {
                 throw new RpcException(new Status(StatusCode.Unavailable, "The member ended the stream."));
             }
 
-            limit.ExpectNothing();
+            limit.Restart(Timeout.InfiniteTimeSpan);
+            endpoint.Heard();
             return TimeSpan.FromSeconds(_call.ResponseStream.Current.TTL);
         }
 

@@ -1,6 +1,4 @@
-using System.Buffers;
 using System.Globalization;
-using System.Text.Json;
 using Etcdserverpb;
 using Google.Protobuf;
 using PgCluster.Engine.Store;
@@ -127,7 +125,7 @@ internal sealed class EtcdLock : IStoreLock
         });
         request.Success.Add(new RequestOp
         {
-            RequestPut = new PutRequest { Key = wireKey, Value = LockRecord.Write(holder, client.Time.GetUtcNow()), Lease = lease.Id },
+            RequestPut = new PutRequest { Key = wireKey, Value = ByteString.CopyFromUtf8(holder.ToJson(client.Time.GetUtcNow())), Lease = lease.Id },
         });
         request.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = wireKey } });
         var response = await client.CommitAsync(request, client.StartBudget(cancellationToken)).ConfigureAwait(false);
@@ -245,43 +243,4 @@ internal sealed class EtcdLock : IStoreLock
             }
         }
     }
-}
-
-/// <summary>What stands in a lock's key: who holds it, what for, since when.</summary>
-internal static class LockRecord
-{
-    /// <summary>Writes it.</summary>
-    public static ByteString Write(LockHolder holder, DateTimeOffset since)
-    {
-        var buffer = new ArrayBufferWriter<byte>();
-        using (var json = new Utf8JsonWriter(buffer))
-        {
-            json.WriteStartObject();
-            json.WriteString("name", holder.Name);
-            json.WriteString("purpose", holder.Purpose);
-            json.WriteString("since", since);
-            json.WriteEndObject();
-        }
-
-        return ByteString.CopyFrom(buffer.WrittenSpan);
-    }
-
-    /// <summary>Reads it; another tool's key has nothing in it, or something of its own: then the names are empty.</summary>
-    public static LockHolder Read(ByteString value)
-    {
-        try
-        {
-            using var json = JsonDocument.Parse(value.Memory);
-            return json.RootElement.ValueKind == JsonValueKind.Object
-                ? new LockHolder(Text(json.RootElement, "name"), Text(json.RootElement, "purpose"))
-                : new LockHolder("", "");
-        }
-        catch (JsonException)
-        {
-            return new LockHolder("", "");
-        }
-    }
-
-    private static string Text(JsonElement parent, string name) =>
-        parent.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.String ? value.GetString() ?? "" : "";
 }

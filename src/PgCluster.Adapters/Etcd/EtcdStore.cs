@@ -41,24 +41,6 @@ internal sealed class EtcdStore : IClusterStore
     /// <summary>The calls below.</summary>
     internal EtcdClient Client { get; }
 
-    /// <summary>Makes a store and returns when it answers.</summary>
-    /// <exception cref="PgClusterException">It does not, or refuses the user; or see the constructor.</exception>
-    public static async Task<EtcdStore> ConnectAsync(
-        EtcdOptions options, TimeProvider time, ILogger logger, CancellationToken cancellationToken)
-    {
-        var store = new EtcdStore(options, time, logger);
-        try
-        {
-            await store.ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
-            return store;
-        }
-        catch
-        {
-            await store.DisposeAsync().ConfigureAwait(false);
-            throw;
-        }
-    }
-
     public async Task<StoreEntry?> GetAsync(string key, CancellationToken cancellationToken)
     {
         var response = await ReadAsync(new RangeRequest { Key = Client.Keys.ToWire(key) }, cancellationToken).ConfigureAwait(false);
@@ -105,19 +87,11 @@ internal sealed class EtcdStore : IClusterStore
         return write.Written;
     }
 
-    public async Task<StoreUpdate> CompareAndUpdateAsync(string key, string value, CancellationToken cancellationToken)
+    public async Task<long> CompareAndUpdateAsync(string key, string value, CancellationToken cancellationToken)
     {
         var write = await WriteAsync(
             [new StoreOperation.Put(key, value)], [], keys => keys[key].Value != value, cancellationToken).ConfigureAwait(false);
-        if (!write.Written)
-        {
-            return new StoreUpdate(false, write.Before[key].ToEntry(key));
-        }
-
-        var before = write.Before[key];
-        var entry = write.After?[key].ToEntry(key)
-            ?? new StoreEntry(key, value, before.Exists ? before.CreateRevision : write.Revision, write.Revision, before.Version + 1);
-        return new StoreUpdate(true, entry);
+        return write.After?[key].ModRevision ?? write.Revision;
     }
 
     /// <exception cref="PgClusterException">
@@ -234,7 +208,7 @@ internal sealed class EtcdStore : IClusterStore
     }
 
     private StoreLockState? ToOwner(RangeResponse oldest) =>
-        oldest.Kvs is [var owner] ? new(Client.Keys.FromWire(owner.Key), owner.CreateRevision, LockRecord.Read(owner.Value)) : null;
+        oldest.Kvs is [var owner] ? new(Client.Keys.FromWire(owner.Key), owner.CreateRevision, LockHolder.FromJson(owner.Value.ToStringUtf8())) : null;
 
     private StoreEntry ToEntry(KeyValue kv) =>
         new(Client.Keys.FromWire(kv.Key), kv.Value.ToStringUtf8(), kv.CreateRevision, kv.ModRevision, kv.Version);

@@ -28,7 +28,6 @@ internal sealed class EtcdWatch : IStoreWatch
     private readonly Task _pump;
     private TaskCompletionSource? _drained;
     private RpcException? _lastFailure;
-    private long _heardAt;
     private int _disposed;
 
     private EtcdWatch(EtcdClient client, string name, ByteString key, ByteString end, long firstRevision, Action<EtcdWatch> ended)
@@ -137,7 +136,7 @@ internal sealed class EtcdWatch : IStoreWatch
                     (var headers, token) = await _client.PrepareStreamAsync(_stop.Token).ConfigureAwait(false);
                     endpoint = _client.Current;
                     var patience = _client.Options.TryTimeout * Math.Pow(2, Math.Min(failures / _client.Endpoints.Count, 4));
-                    using var limit = new StreamLimit(patience, _client.Time, _stop.Token);
+                    using var limit = new TimeLimit(patience, _client.Time, _stop.Token);
                     (var outcome, detail) = await FollowAsync(endpoint, headers, limit).ConfigureAwait(false);
                     switch (outcome)
                     {
@@ -206,7 +205,7 @@ internal sealed class EtcdWatch : IStoreWatch
         _buffer.Writer.TryComplete(end);
     }
 
-    private async Task<(StreamOutcome Outcome, string Detail)> FollowAsync(EtcdEndpoint endpoint, Metadata headers, StreamLimit limit)
+    private async Task<(StreamOutcome Outcome, string Detail)> FollowAsync(EtcdEndpoint endpoint, Metadata headers, TimeLimit limit)
     {
         var create = new WatchCreateRequest
         {
@@ -225,7 +224,7 @@ internal sealed class EtcdWatch : IStoreWatch
             await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, limit.Token).ConfigureAwait(false);
             await foreach (var response in stream.ResponseStream.ReadAllAsync(limit.Token).ConfigureAwait(false))
             {
-                Volatile.Write(ref _heardAt, _client.Time.GetTimestamp());
+                endpoint.Heard();
                 if (response.Canceled && response.CompactRevision == 0)
                 {
                     return (StreamOutcome.Denied, response.CancelReason);
@@ -233,7 +232,7 @@ internal sealed class EtcdWatch : IStoreWatch
 
                 if (response.Created)
                 {
-                    limit.ExpectNothing();
+                    limit.Restart(Timeout.InfiniteTimeSpan);
                     EtcdLog.WatchStarted(_client.Log, _name, create.StartRevision, endpoint.Name);
                     probing = ProbeAsync(endpoint, limit);
                     _acknowledged.TrySetResult();
@@ -290,23 +289,9 @@ internal sealed class EtcdWatch : IStoreWatch
         Volatile.Write(ref _drained, null);
     }
 
-    private async Task ProbeAsync(EtcdEndpoint endpoint, StreamLimit limit)
+    private static async Task ProbeAsync(EtcdEndpoint endpoint, TimeLimit limit)
     {
-        try
-        {
-            while (true)
-            {
-                var heardAt = Volatile.Read(ref _heardAt);
-                await Task.Delay(_client.Options.ProbeInterval, _client.Time, limit.Token).ConfigureAwait(false);
-                if (heardAt == Volatile.Read(ref _heardAt) && !await endpoint.IsAliveAsync().WaitAsync(limit.Token).ConfigureAwait(false))
-                {
-                    limit.End();
-                }
-            }
-        }
-        catch (OperationCanceledException)
-        {
-            // The stream is over.
-        }
+        await endpoint.UntilSilentAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        limit.End();
     }
 }

@@ -8,9 +8,8 @@ namespace PgCluster.Adapters.Etcd;
 /// <summary>What a guarded write came to.</summary>
 /// <param name="Written">True when the operations were done, now or by an earlier try of the same call.</param>
 /// <param name="Revision">The store's revision after it.</param>
-/// <param name="Before">The keys it was decided on.</param>
-/// <param name="After">The keys with the write in them, when they had to be read to find out; null otherwise.</param>
-internal sealed record GuardedWrite(bool Written, long Revision, KeySnapshot Before, KeySnapshot? After);
+/// <param name="After">The keys as they are after it; null when etcd confirmed the write.</param>
+internal sealed record GuardedWrite(bool Written, long Revision, KeySnapshot? After);
 
 /// <summary>Writes that may be tried again.</summary>
 /// <remarks>
@@ -51,7 +50,7 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
                 {
                     case WriteVerdict.Done:
                     case WriteVerdict.SameEffect when conditions.Count == 0:
-                        return new GuardedWrite(true, snapshot.Revision, doubt, snapshot);
+                        return new GuardedWrite(true, snapshot.Revision, snapshot);
                     case WriteVerdict.SameEffect or WriteVerdict.Unknown when conditions.Count > 0:
                         throw new PgClusterException(
                             Reason.StoreUnavailable,
@@ -70,7 +69,7 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
 
             if (!wanted(snapshot))
             {
-                return new GuardedWrite(false, snapshot.Revision, snapshot, null);
+                return new GuardedWrite(false, snapshot.Revision, snapshot);
             }
 
             var request = Compose(keys, operations, snapshot);
@@ -83,7 +82,7 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
             }
             else if (response.Succeeded)
             {
-                return new GuardedWrite(true, response.Header.Revision, snapshot, null);
+                return new GuardedWrite(true, response.Header.Revision, null);
             }
             else
             {
@@ -158,9 +157,6 @@ internal readonly record struct KeyState(string? Value, long CreateRevision, lon
 {
     /// <summary>True when the key exists.</summary>
     public bool Exists => Value is not null;
-
-    /// <summary>The key as the store's callers see it.</summary>
-    public StoreEntry ToEntry(string key) => new(key, Value ?? "", CreateRevision, ModRevision, Version);
 }
 
 /// <summary>Some keys, all read at one revision by a linearizable read.</summary>

@@ -6,14 +6,11 @@ namespace PgCluster.Adapters.Grpc;
 /// <summary>The common name of a certificate, then the names and addresses it is good for.</summary>
 internal static class CertificateNames
 {
-    private const string AlternativeNames = "2.5.29.17";
-
     internal static IReadOnlyList<string> Of(X509Certificate2 certificate)
     {
         var names = new List<string> { certificate.GetNameInfo(X509NameType.SimpleName, forIssuer: false) };
-        foreach (var extension in certificate.Extensions.Where(e => e.Oid?.Value == AlternativeNames))
+        foreach (var alternative in certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>())
         {
-            var alternative = new X509SubjectAlternativeNameExtension(extension.RawData, extension.Critical);
             names.AddRange(alternative.EnumerateDnsNames());
             names.AddRange(alternative.EnumerateIPAddresses().Select(a => a.ToString()));
         }

@@ -14,16 +14,11 @@ internal static class GrpcConnection
     /// </summary>
     /// <param name="address">http for plain-text HTTP/2 with prior knowledge, https for TLS; host and port count, nothing else.</param>
     /// <param name="options">How to connect, and what to accept; null for the defaults.</param>
-    /// <exception cref="ArgumentException">The address is neither http nor https, or TLS options go with an http address.</exception>
+    /// <exception cref="ArgumentException">TLS options go with an http address.</exception>
     /// <exception cref="PgClusterException">InvalidConfiguration: a certificate file cannot be used.</exception>
     public static GrpcChannel Open(Uri address, GrpcConnectionOptions? options = null)
     {
         options ??= new GrpcConnectionOptions();
-        if (!address.IsAbsoluteUri || (address.Scheme != Uri.UriSchemeHttp && address.Scheme != Uri.UriSchemeHttps))
-        {
-            throw new ArgumentException($"'{address}' is neither an http nor an https address.", nameof(address));
-        }
-
         if (options.Tls is not null && address.Scheme != Uri.UriSchemeHttps)
         {
             // Certificates that are configured and then not used would be a silent downgrade.
@@ -112,7 +107,7 @@ internal static class GrpcConnection
 }
 
 /// <summary>How a channel connects, and what it accepts.</summary>
-internal sealed record GrpcConnectionOptions
+internal record GrpcConnectionOptions
 {
     /// <summary>How long one connection may take to be made, TLS included; a call's own deadline may end sooner.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(3);

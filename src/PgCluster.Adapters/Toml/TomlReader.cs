@@ -81,19 +81,12 @@ internal static partial class TomlReader
                 throw Error(fileName, new(1, 1), "a compressed file", "the text that is in it");
         }
 
-        if (Utf8.IsValid(bytes))
-        {
-            return Parse(Encoding.UTF8.GetString(bytes), fileName);
-        }
-
-        var valid = 0;
-        while (Rune.DecodeFromUtf8(bytes[valid..], out _, out var consumed) == OperationStatus.Done)
-        {
-            valid += consumed;
-        }
-
-        var before = Encoding.UTF8.GetString(bytes[..valid]).TrimStart(ByteOrderMark);
-        throw Error(fileName, PositionAt(before, before.Length), $"the byte 0x{bytes[valid]:X2} is not UTF-8 here", "a file in UTF-8");
+        var decoded = new char[bytes.Length];
+        Utf8.ToUtf16(bytes, decoded, out var valid, out var length, replaceInvalidSequences: false);
+        var text = new string(decoded, 0, length).TrimStart(ByteOrderMark);
+        return valid == bytes.Length
+            ? Parse(text, fileName)
+            : throw Error(fileName, PositionAt(text, text.Length), $"the byte 0x{bytes[valid]:X2} is not UTF-8 here", "a file in UTF-8");
     }
 
     internal static PgClusterException Twice(string fileName, SourcePosition position, string key, int firstLine) =>
@@ -163,13 +156,7 @@ internal static partial class TomlReader
 
     static SourcePosition PositionAt(string text, int offset)
     {
-        var before = text.AsSpan(0, offset);
-        var column = 1;
-        foreach (var _ in before[(before.LastIndexOf('\n') + 1)..].EnumerateRunes())
-        {
-            column++;
-        }
-
-        return new(before.Count('\n') + 1, column);
+        var lines = text[..offset].Split('\n');
+        return new(lines.Length, lines[^1].EnumerateRunes().Count() + 1);
     }
 }

@@ -93,11 +93,6 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
 
         try
         {
-            if (handoff.Directory.Read().FirstOrDefault(d => d.Name == daemon && d.State == DaemonState.Running) is { } atWork)
-            {
-                await handoff.UnlessAloneAsync(Task.Run(() => WarmUp.RunAsync(handoff, time, cancellationToken), cancellationToken), atWork.Pid).ConfigureAwait(false);
-            }
-
             handoff._handoff = await ProcessHandoff.StartAsync(
                 new HandoffOptions
                 {

@@ -4,11 +4,11 @@ using PgCluster.Engine.Store;
 namespace PgCluster.Agent.Services;
 
 /// <summary>Keeps one key in the store for as long as this process lives: under a lease, written again when its value changes or the lease was lost.</summary>
-internal sealed partial class LeasedKey(IClusterStore store, string key, TimeSpan timeToLive, TimeSpan interval, TimeProvider time, ILogger logger)
+internal sealed partial class LeasedKey(IClusterStore store, string key, TimeSpan timeToLive, TimeSpan retry, TimeProvider time, ILogger logger)
 {
     private TaskCompletionSource _changed = new();
 
-    /// <summary>The value may have changed: it is looked at at once.</summary>
+    /// <summary>To be called whenever the value may have changed.</summary>
     public void Wake() => Volatile.Read(ref _changed).TrySetResult();
 
     /// <summary>Works until one of the tokens ends it.</summary>
@@ -19,8 +19,8 @@ internal sealed partial class LeasedKey(IClusterStore store, string key, TimeSpa
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(stop, followed);
         var cancellationToken = either.Token;
-        IStoreLease? lease = null;
-        string? written = null;
+        var kept = new KeptLease(store, timeToLive);
+        (IStoreLease, string)? written = null;
         try
         {
             while (true)
@@ -30,26 +30,23 @@ internal sealed partial class LeasedKey(IClusterStore store, string key, TimeSpa
                 Volatile.Write(ref _changed, changed);
                 try
                 {
-                    if (lease is { Lost.IsCancellationRequested: true } lost)
+                    var lease = await kept.GetAsync(cancellationToken).ConfigureAwait(false);
+                    if (value() is var now && (lease, now) != written)
                     {
-                        lease = null;
                         written = null;
-                        await lost.DisposeAsync().ConfigureAwait(false);
+                        await store.PutAsync(key, now, lease, cancellationToken).ConfigureAwait(false);
+                        written = (lease, now);
                     }
 
-                    lease ??= await store.GrantLeaseAsync(timeToLive, cancellationToken).ConfigureAwait(false);
-                    if (value() is var now && now != written)
-                    {
-                        await store.PutAsync(key, now, lease, cancellationToken).ConfigureAwait(false);
-                        written = now;
-                    }
+                    using var lost = lease.Lost.Register(Wake);
+                    await changed.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
                 }
                 catch (PgClusterException e)
                 {
                     LogFailed(key, e.Message);
+                    await changed.Task.WaitAsync(retry, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 }
 
-                await changed.Task.WaitAsync(interval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 cancellationToken.ThrowIfCancellationRequested();
             }
         }
@@ -58,14 +55,7 @@ internal sealed partial class LeasedKey(IClusterStore store, string key, TimeSpa
         }
         finally
         {
-            if (lease is not null && followed.IsCancellationRequested)
-            {
-                await lease.AbandonAsync().ConfigureAwait(false);
-            }
-            else if (lease is not null)
-            {
-                await lease.DisposeAsync().ConfigureAwait(false);
-            }
+            await kept.EndAsync(followed.IsCancellationRequested).ConfigureAwait(false);
         }
     }
 

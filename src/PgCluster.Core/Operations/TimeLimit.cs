@@ -17,6 +17,11 @@ internal sealed class TimeLimit : IDisposable
     /// <summary>True when the time is over, whatever the caller has done.</summary>
     public bool IsOver => _timer.IsCancellationRequested;
 
+    /// <summary>Gives it another length, counted from now, unless it is over.</summary>
+    public void Restart(TimeSpan length) => _timer.CancelAfter(length);
+
+    public void End() => _timer.Cancel();
+
     public void Dispose()
     {
         _either.Dispose();

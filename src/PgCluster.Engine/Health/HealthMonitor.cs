@@ -21,7 +21,7 @@ internal sealed class HealthMonitor(
     private readonly NodeProber _prober = new(peers, config, config.Health.ProbeTimeout, time);
     private readonly Dictionary<string, NodeHealthTracker> _nodes = config.Nodes.ToDictionary(n => n.Name, n => new NodeHealthTracker(n.Name, time), StringComparer.Ordinal);
     private readonly TaskCompletionSource _firstRound = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private IStoreLease? _lease;
+    private readonly KeptLease _lease = new(store, config.Health.ObserverTimeout);
     private long _writtenAt;
     private volatile bool _written;
 
@@ -68,14 +68,7 @@ internal sealed class HealthMonitor(
         }
         finally
         {
-            if (_lease is not null && followed.IsCancellationRequested)
-            {
-                await _lease.AbandonAsync().ConfigureAwait(false);
-            }
-            else if (_lease is not null)
-            {
-                await _lease.DisposeAsync().ConfigureAwait(false);
-            }
+            await _lease.EndAsync(followed.IsCancellationRequested).ConfigureAwait(false);
         }
     }
 
@@ -117,17 +110,11 @@ internal sealed class HealthMonitor(
 
     private async Task WriteAsync(CancellationToken cancellationToken)
     {
-        if (_lease is { Lost.IsCancellationRequested: true } lost)
-        {
-            _lease = null;
-            await lost.DisposeAsync().ConfigureAwait(false);
-        }
-
-        _lease ??= await store.GrantLeaseAsync(config.Health.ObserverTimeout, cancellationToken).ConfigureAwait(false);
+        var lease = await _lease.GetAsync(cancellationToken).ConfigureAwait(false);
 
         // The ages are taken last: whatever came before has made them older.
         var report = new HealthReport(observer, time.GetUtcNow(), [.. _nodes.Values.Select(n => n.Vote()).OfType<HealthVote>()]);
-        await store.PutAsync(StoreKeys.Health + observer, report.ToJson(), _lease, cancellationToken).ConfigureAwait(false);
+        await store.PutAsync(StoreKeys.Health + observer, report.ToJson(), lease, cancellationToken).ConfigureAwait(false);
     }
 }
 

@@ -9,39 +9,30 @@ namespace PgCluster.Engine.Nodes;
 /// <param name="timeToLive">How long the report outlives the agent.</param>
 internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, IClusterStore store) : IAsyncDisposable
 {
+    private readonly KeptLease _lease = new(store, timeToLive);
+
     /// <summary>The lease; null until the store has answered.</summary>
-    public IStoreLease? Lease { get; private set; }
+    public IStoreLease? Lease => _lease.Current;
 
     /// <summary>True while the lease is alive: the store answers.</summary>
-    public bool IsAlive => Lease is { Lost.IsCancellationRequested: false };
+    public bool IsAlive => _lease.IsAlive;
 
     /// <summary>Writes a report, under a new lease where the last one is over.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: another agent works under that name.</exception>
     public async Task PutAsync(NodeReport report, CancellationToken cancellationToken)
     {
-        if (Lease is { Lost.IsCancellationRequested: true })
+        if (!IsAlive)
         {
-            await DisposeAsync().ConfigureAwait(false);
-        }
-
-        if (Lease is null)
-        {
+            await _lease.EndAsync().ConfigureAwait(false);
             await RefuseSecondAgentAsync(cancellationToken).ConfigureAwait(false);
-            Lease = await store.GrantLeaseAsync(timeToLive, cancellationToken).ConfigureAwait(false);
         }
 
-        await store.PutAsync(StoreKeys.Nodes + node, report.ToJson(), Lease, cancellationToken).ConfigureAwait(false);
+        var lease = await _lease.GetAsync(cancellationToken).ConfigureAwait(false);
+        await store.PutAsync(StoreKeys.Nodes + node, report.ToJson(), lease, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Withdraws it.</summary>
-    public async ValueTask DisposeAsync()
-    {
-        if (Lease is { } lease)
-        {
-            Lease = null;
-            await lease.DisposeAsync().ConfigureAwait(false);
-        }
-    }
+    public ValueTask DisposeAsync() => _lease.EndAsync();
 
     private async Task RefuseSecondAgentAsync(CancellationToken cancellationToken)
     {

@@ -51,9 +51,9 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
     public async Task<(string Address, long Revision)> PublishSelfAsync(CancellationToken cancellationToken)
     {
         var address = new PrimaryAddress(node.Self.Host, node.Self.Port).ToString();
-        var update = await node.Store.CompareAndUpdateAsync(node.Keys.Primary, address, cancellationToken).ConfigureAwait(false);
-        PacemakerLog.Published(node.Logger, address, node.Self.Name, update.Entry.ModRevision);
-        return (address, update.Entry.ModRevision);
+        var revision = await node.Store.CompareAndUpdateAsync(node.Keys.Primary, address, cancellationToken).ConfigureAwait(false);
+        PacemakerLog.Published(node.Logger, address, node.Self.Name, revision);
+        return (address, revision);
     }
 
     /// <summary>The address that a node is published by: as the configuration has it, or, of a node that it does not name, as corosync does.</summary>

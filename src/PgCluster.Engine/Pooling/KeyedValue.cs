@@ -10,21 +10,6 @@ internal sealed record KeyedValue(string Key, string? Value, long Revision);
 /// <summary>Filters over a sequence of keyed values; each remembers what it let through, key by key.</summary>
 internal static class KeyedValueOperators
 {
-    /// <summary>Drops a value that equals the last one of its key. The first of a key passes whatever it is.</summary>
-    public static async IAsyncEnumerable<KeyedValue> WithoutRepeats(
-        this IAsyncEnumerable<KeyedValue> source, [EnumeratorCancellation] CancellationToken cancellationToken = default)
-    {
-        Dictionary<string, string?> last = new(StringComparer.Ordinal);
-        await foreach (var item in source.WithCancellation(cancellationToken).ConfigureAwait(false))
-        {
-            if (!last.TryGetValue(item.Key, out var value) || value != item.Value)
-            {
-                last[item.Key] = item.Value;
-                yield return item;
-            }
-        }
-    }
-
     /// <summary>Drops what is not newer than the last one of its key: a poll that was overtaken by the watch, or the other way round.</summary>
     public static async IAsyncEnumerable<KeyedValue> WithRisingRevisions(
         this IAsyncEnumerable<KeyedValue> source, [EnumeratorCancellation] CancellationToken cancellationToken = default)

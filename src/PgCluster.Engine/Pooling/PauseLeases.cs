@@ -285,6 +285,7 @@ internal sealed class PauseLeases(
             }
 
             _last = kept.Last;
+            Changed?.Invoke();
             if (kept.Lease is { } lease)
             {
                 _hold = new Hold { Lease = lease, Reached = true, ReachedAt = timeProvider.GetTimestamp() };

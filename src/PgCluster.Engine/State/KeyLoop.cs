@@ -9,7 +9,7 @@ namespace PgCluster.Engine.State;
 internal sealed class KeyLoop(IClusterStore store, string key, bool isPrefix, TimeSpan retry, TimeProvider time, Action<PgClusterException> failed)
 {
     /// <summary>How long one read may take, where that is less than the store allows.</summary>
-    public TimeSpan? ReadTimeout { get; init; }
+    public TimeSpan ReadTimeout { get; init; } = Timeout.InfiniteTimeSpan;
 
     /// <summary>Runs until it is cancelled.</summary>
     public Task RunAsync(Action<StoreEvent> seen, CancellationToken cancellationToken) => RunAsync(
@@ -40,12 +40,11 @@ internal sealed class KeyLoop(IClusterStore store, string key, bool isPrefix, Ti
     /// <summary>What stands there now.</summary>
     public async Task<StoreEvent.Current> ReadAsync(CancellationToken cancellationToken)
     {
-        using var budget = ReadTimeout is { } timeout ? new CancellationTokenSource(timeout, time) : null;
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(budget?.Token ?? default, cancellationToken);
+        using var budget = new TimeLimit(ReadTimeout, time, cancellationToken);
         try
         {
             // A range also for one key: it says at which revision an absent key was absent.
-            var range = await store.ListAsync(key, either.Token).ConfigureAwait(false);
+            var range = await store.ListAsync(key, budget.Token).ConfigureAwait(false);
             return new(range with { Entries = [.. range.Entries.Where(e => isPrefix || e.Key == key)] });
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)

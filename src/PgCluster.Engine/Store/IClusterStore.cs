@@ -30,9 +30,9 @@ internal interface IClusterStore : IAsyncDisposable
 
     /// <summary>
     /// Writes a key only when its value is another; an absent key is created. The record of an equal value stays as it is,
-    /// mod-revision included.
+    /// mod-revision included. Returns the mod-revision.
     /// </summary>
-    Task<StoreUpdate> CompareAndUpdateAsync(string key, string value, CancellationToken cancellationToken);
+    Task<long> CompareAndUpdateAsync(string key, string value, CancellationToken cancellationToken);
 
     /// <summary>Does all <paramref name="operations"/> at one revision when every condition holds, else nothing.</summary>
     Task<StoreCommit> CommitAsync(

@@ -1,3 +1,5 @@
+using System.Text.Json;
+
 namespace PgCluster.Engine.Store;
 
 /// <summary>A key with its value and the revisions that order it.</summary>
@@ -15,11 +17,6 @@ internal sealed record StoreRange(IReadOnlyList<StoreEntry> Entries, long Revisi
 
 /// <summary>Those of the keys asked for that exist, and the holder of a lock, all at one revision.</summary>
 internal sealed record StoreSnapshot(IReadOnlyList<StoreEntry> Entries, StoreLockState? Lock);
-
-/// <summary>What a compare-and-update did.</summary>
-/// <param name="Changed">False when the value was the same already.</param>
-/// <param name="Entry">The record as it stands now.</param>
-internal sealed record StoreUpdate(bool Changed, StoreEntry Entry);
 
 /// <summary>What a transaction did.</summary>
 /// <param name="Succeeded">True when every condition held and the operations were done.</param>
@@ -79,7 +76,17 @@ internal abstract record StoreEvent(long Revision)
 /// <summary>Who takes a lock and why.</summary>
 /// <param name="Name">user@host, or the node's name.</param>
 /// <param name="Purpose">What for, for example failover to pg02.</param>
-internal sealed record LockHolder(string Name, string Purpose);
+internal sealed record LockHolder(string Name, string Purpose)
+{
+    public string ToJson(DateTimeOffset since) => JsonSerializer.Serialize(new(Name, Purpose, since), EngineJson.Default.LockRecord);
+
+    /// <summary>Another tool's key has nothing in it, or something of its own: then the names are empty.</summary>
+    public static LockHolder FromJson(string json) =>
+        EngineJson.Read(json, EngineJson.Default.LockHolder) is { Name: not null, Purpose: not null } holder ? holder : new("", "");
+}
+
+/// <summary>What stands in a lock's key.</summary>
+internal sealed record LockRecord(string Name, string Purpose, DateTimeOffset Since);
 
 /// <summary>A held lock as others see it.</summary>
 /// <param name="Key">The owner's key.</param>

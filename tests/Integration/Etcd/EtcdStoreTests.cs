@@ -32,9 +32,7 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
     {
         await using var store = Server.Connect();
         var update = await store.CompareAndUpdateAsync("/master", "10.0.0.1", Token);
-        Assert.True(update.Changed);
-        Assert.Equal(await store.GetAsync("/master", Token), update.Entry);
-        Assert.Equal(new StoreEntry("/master", "10.0.0.1", update.Entry.ModRevision, update.Entry.ModRevision, 1), update.Entry);
+        Assert.Equal(new StoreEntry("/master", "10.0.0.1", update, update, 1), await store.GetAsync("/master", Token));
     }
 
     [Fact]
@@ -43,9 +41,8 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
         await using var store = Server.Connect();
         var created = await store.CompareAndUpdateAsync("/master", "10.0.0.1", Token);
         var same = await store.CompareAndUpdateAsync("/master", "10.0.0.1", Token);
-        Assert.False(same.Changed);
-        Assert.Equal(created.Entry, same.Entry);
-        Assert.Equal(created.Entry, await store.GetAsync("/master", Token));
+        Assert.Equal(created, same);
+        Assert.Equal(new StoreEntry("/master", "10.0.0.1", created, created, 1), await store.GetAsync("/master", Token));
     }
 
     [Fact]
@@ -54,11 +51,8 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
         await using var store = Server.Connect();
         var created = await store.CompareAndUpdateAsync("/master", "10.0.0.1", Token);
         var changed = await store.CompareAndUpdateAsync("/master", "10.0.0.2", Token);
-        Assert.True(changed.Changed);
-        Assert.True(changed.Entry.ModRevision > created.Entry.ModRevision);
-        Assert.Equal(created.Entry.CreateRevision, changed.Entry.CreateRevision);
-        Assert.Equal(2, changed.Entry.Version);
-        Assert.Equal(changed.Entry, await store.GetAsync("/master", Token));
+        Assert.True(changed > created);
+        Assert.Equal(new StoreEntry("/master", "10.0.0.2", created, changed, 2), await store.GetAsync("/master", Token));
     }
 
     [Fact]

@@ -15,7 +15,7 @@ public sealed class EtcdTlsTests
         var address = EtcdServer.NewAddress();
         using var certificates = new TestCertificates(address);
         await using var server = await EtcdServer.StartAsync(new EtcdServerOptions { Certificates = certificates, Address = address });
-        await using var store = await EtcdStore.ConnectAsync(server.ClientOptions(), TimeProvider.System, NullLogger.Instance, Token);
+        await using var store = server.Connect();
         await using var watch = await store.WatchAsync("/k", isPrefix: false, 0, Token);
         await using var lease = await store.GrantLeaseAsync(TimeSpan.FromSeconds(10), Token);
         await store.PutAsync("/k", "v", lease, Token);
@@ -47,6 +47,9 @@ public sealed class EtcdTlsTests
         Assert.Contains(EtcdOptions.NameOf(server.Members[0].ClientUrl), error.Message, StringComparison.Ordinal);
     }
 
-    private static Task<EtcdStore> ConnectAsync(EtcdServer server, GrpcTlsOptions tls) => EtcdStore.ConnectAsync(
-        new EtcdOptions { Endpoints = [server.Members[0].ClientUrl], Tls = tls }, TimeProvider.System, NullLogger.Instance, Token);
+    private static async Task ConnectAsync(EtcdServer server, GrpcTlsOptions tls)
+    {
+        await using var store = new EtcdStore(server.ClientOptions() with { Tls = tls }, TimeProvider.System, NullLogger.Instance);
+        await store.GetAsync("/k", Token);
+    }
 }

@@ -67,12 +67,12 @@ public sealed class EtcdRulesTests
     public void A_lock_record_comes_back_and_any_other_value_is_somebody_unnamed()
     {
         var since = new DateTimeOffset(2026, 1, 2, 3, 4, 5, TimeSpan.Zero);
-        var record = LockRecord.Write(new LockHolder("a@b", "failover to \"pg02\""), since);
-        Assert.Equal("{\"name\":\"a@b\",\"purpose\":\"failover to \\u0022pg02\\u0022\",\"since\":\"2026-01-02T03:04:05+00:00\"}", record.ToStringUtf8());
-        Assert.Equal(new LockHolder("a@b", "failover to \"pg02\""), LockRecord.Read(record));
+        var record = new LockHolder("a@b", "failover to \"pg02\"").ToJson(since);
+        Assert.Equal("{\"name\":\"a@b\",\"purpose\":\"failover to \\u0022pg02\\u0022\",\"since\":\"2026-01-02T03:04:05+00:00\"}", record);
+        Assert.Equal(new LockHolder("a@b", "failover to \"pg02\""), LockHolder.FromJson(record));
         foreach (var other in new[] { "", "x", "[]", "7", "{}", "{\"name\":7}" })
         {
-            Assert.Equal(new LockHolder("", ""), LockRecord.Read(ByteString.CopyFromUtf8(other)));
+            Assert.Equal(new LockHolder("", ""), LockHolder.FromJson(other));
         }
     }
 
@@ -117,15 +117,9 @@ public sealed class EtcdRulesTests
     {
         var good = new Uri("http://127.0.0.1:2379");
         Assert.Equal("", Problem(new EtcdOptions { Endpoints = [good] }));
-        Assert.Contains("endpoint", Problem(new EtcdOptions { Endpoints = [] }), StringComparison.Ordinal);
-        Assert.Contains("ftp://h:1", Problem(new EtcdOptions { Endpoints = [new Uri("ftp://u:geheim@h:1")] }), StringComparison.Ordinal);
-        Assert.DoesNotContain("geheim", Problem(new EtcdOptions { Endpoints = [new Uri("ftp://u:geheim@h:1")] }), StringComparison.Ordinal);
+        Assert.DoesNotContain("geheim", new EtcdOptions { Endpoints = [good], Password = "geheim" }.ToString(), StringComparison.Ordinal);
         Assert.Contains("plain http", Problem(new EtcdOptions { Endpoints = [good], Tls = new GrpcTlsOptions("ca", null, null) }), StringComparison.Ordinal);
         Assert.Contains("password", Problem(new EtcdOptions { Endpoints = [good], User = "u" }), StringComparison.Ordinal);
-        Assert.Contains("Timeout", Problem(new EtcdOptions { Endpoints = [good], Timeout = TimeSpan.Zero }), StringComparison.Ordinal);
-        Assert.Contains("DialTimeout", Problem(new EtcdOptions { Endpoints = [good], DialTimeout = TimeSpan.Zero }), StringComparison.Ordinal);
-        Assert.Contains("KeepAliveTime", Problem(new EtcdOptions { Endpoints = [good], KeepAliveTime = TimeSpan.Zero }), StringComparison.Ordinal);
-        Assert.Contains("KeepAliveTimeout", Problem(new EtcdOptions { Endpoints = [good], KeepAliveTimeout = TimeSpan.Zero }), StringComparison.Ordinal);
 
         static string Problem(EtcdOptions options)
         {

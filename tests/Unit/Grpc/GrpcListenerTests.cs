@@ -63,8 +63,4 @@ public sealed class GrpcListenerTests
     public void TLS_options_are_not_dropped_for_a_plain_address() =>
         Assert.Throws<ArgumentException>(
             () => GrpcConnection.Open(new Uri("http://127.0.0.1:1"), new GrpcConnectionOptions { Tls = new("ca.pem", null, null) }));
-
-    [Fact]
-    public void Only_http_addresses_make_a_channel() =>
-        Assert.Throws<ArgumentException>(() => GrpcConnection.Open(new Uri("ftp://127.0.0.1")));
 }

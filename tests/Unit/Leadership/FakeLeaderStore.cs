@@ -101,7 +101,7 @@ internal sealed class FakeLeaderStore(TimeProvider time) : IClusterStore
 
     public Task<bool> DeleteAsync(string key, CancellationToken cancellationToken) => throw new NotSupportedException();
 
-    public Task<StoreUpdate> CompareAndUpdateAsync(string key, string value, CancellationToken cancellationToken) => throw new NotSupportedException();
+    public Task<long> CompareAndUpdateAsync(string key, string value, CancellationToken cancellationToken) => throw new NotSupportedException();
 
     public Task<IStoreWatch> WatchAsync(string key, bool isPrefix, long fromRevision, CancellationToken cancellationToken) => throw new NotSupportedException();
 
