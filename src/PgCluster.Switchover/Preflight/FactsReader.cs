@@ -18,7 +18,7 @@ internal static class FactsReader
     private static readonly TimeSpan CatalogBudget = TimeSpan.FromSeconds(60);
 
     // max_active_replication_origins is there since 18.
-    private const string Server = $"""
+    private static string Server(long executorLock) => $"""
         SELECT current_setting('server_version_num')::int, current_setting('server_version'), pg_is_in_recovery(),
           current_setting('transaction_read_only')::boolean,
           r.rolname::text, r.rolsuper, r.rolreplication, has_database_privilege(d.oid, 'CREATE'),
@@ -29,7 +29,7 @@ internal static class FactsReader
           current_setting('max_worker_processes')::int, pg_encoding_to_char(d.encoding)::text,
           (SELECT count(*) FROM (SELECT FROM pg_largeobject_metadata LIMIT 1000000) AS l),
           (SELECT count(*)::int FROM pg_stat_activity a WHERE a.backend_type IS NULL AND a.usesysid IS NOT NULL),
-          EXISTS (SELECT FROM pg_locks l WHERE l.locktype = 'advisory' AND l.database = d.oid AND l.classid = 0 AND l.objid = 4370 AND l.objsubid = 1
+          EXISTS (SELECT FROM pg_locks l WHERE l.locktype = 'advisory' AND l.database = d.oid AND l.classid = {(uint)(executorLock >> 32)} AND l.objid = {(uint)executorLock} AND l.objsubid = 1
             AND l.granted),
           EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE n.nspname = 'pgcluster_switchover'
             AND c.relname = '{StateTable}'),
@@ -134,7 +134,7 @@ internal static class FactsReader
     /// <param name="applicationName">application_name of its connections; others with the same name are taken for ours.</param>
     /// <param name="time">The clock of the budgets.</param>
     public static async Task<SwitchoverFacts> ReadAsync(
-        SwitchoverOptions options, string applicationName, TimeProvider time, CancellationToken cancellationToken)
+        SwitchoverOptions options, SwitchoverLimits limits, string applicationName, TimeProvider time, CancellationToken cancellationToken)
     {
         var (sourceUri, sourceProblem) = Parse(options.SourceUri);
         var (targetUri, targetProblem) = Parse(options.TargetUri);
@@ -143,8 +143,8 @@ internal static class FactsReader
         try
         {
             var sides = await Task.WhenAll(
-                SideAsync(source, sourceUri, sourceProblem, options, time, cancellationToken),
-                SideAsync(target, targetUri, targetProblem, options, time, cancellationToken)).ConfigureAwait(false);
+                SideAsync(source, sourceUri, sourceProblem, options, limits, time, cancellationToken),
+                SideAsync(target, targetUri, targetProblem, options, limits, time, cancellationToken)).ConfigureAwait(false);
             var facts = new SwitchoverFacts(
                 sides[0] with { UriForOtherProblem = options.SourceUriForTarget is { } forTarget ? Parse(forTarget).Problem : "" },
                 sides[1] with { UriForOtherProblem = options.TargetUriForSource is { } forSource ? Parse(forSource).Problem : "" })
@@ -177,7 +177,7 @@ internal static class FactsReader
     }
 
     private static async Task<DatabaseFacts> SideAsync(
-        NpgsqlDataSource? database, LibpqUri? uri, string problem, SwitchoverOptions options, TimeProvider time, CancellationToken cancellationToken)
+        NpgsqlDataSource? database, LibpqUri? uri, string problem, SwitchoverOptions options, SwitchoverLimits limits, TimeProvider time, CancellationToken cancellationToken)
     {
         if (database is null || uri is null)
         {
@@ -191,7 +191,7 @@ internal static class FactsReader
             facts = await PathAsync(database, facts, deadline.Token).ConfigureAwait(false);
 
             // Behind a pooler that changes backends nothing else that is read here could be trusted.
-            return facts.BackendChanges ? facts : await ReadSideAsync(database, facts, options, deadline.Token).ConfigureAwait(false);
+            return facts.BackendChanges ? facts : await ReadSideAsync(database, facts, options, limits, deadline.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -230,12 +230,12 @@ internal static class FactsReader
     }
 
     private static async Task<DatabaseFacts> ReadSideAsync(
-        NpgsqlDataSource database, DatabaseFacts facts, SwitchoverOptions options, CancellationToken cancellationToken)
+        NpgsqlDataSource database, DatabaseFacts facts, SwitchoverOptions options, SwitchoverLimits limits, CancellationToken cancellationToken)
     {
         var connection = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var connectionGuard = connection.ConfigureAwait(false);
         var hasState = false;
-        await ListAsync(Server, row =>
+        await ListAsync(Server(limits.ExecutorLock), row =>
         {
             hasState = row.GetBoolean(21);
             return facts = facts with

@@ -41,7 +41,7 @@ internal sealed class Direction : IAsyncDisposable
     internal SwitchoverOptions WithUris(SwitchoverOptions options) => options with { SourceUri = From, TargetUri = To };
 
     internal Task<SwitchoverFacts> ReadFactsAsync(SwitchoverOptions options, CancellationToken cancellationToken) =>
-        FactsReader.ReadAsync(WithUris(options), Tag(ConnectionTag.NodeOnCurrent), _time, cancellationToken);
+        FactsReader.ReadAsync(WithUris(options), _limits, Tag(ConnectionTag.NodeOnCurrent), _time, cancellationToken);
 
     internal Task<T> OnSourceAsync<T>(Func<NpgsqlConnection, Task<T>> use) => OnAsync(Databases.Source, $"source {Databases.SourceUri}", use);
 

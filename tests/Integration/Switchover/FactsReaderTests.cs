@@ -52,7 +52,7 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
             "TEMPLATE template0 ENCODING 'LATIN1' LOCALE 'C'");
         await using var busy = await SwitchoverServers.ConnectAsync(options.SourceUri, "busy batch");
         await using var transaction = await busy.BeginTransactionAsync(Token);
-        await using (var lockCommand = new NpgsqlCommand("SELECT pg_advisory_xact_lock(4370)", busy, transaction))
+        await using (var lockCommand = new NpgsqlCommand("SELECT pg_advisory_xact_lock(-5000000000)", busy, transaction))
         {
             await lockCommand.ExecuteNonQueryAsync(Token);
         }
@@ -60,7 +60,7 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
         await SwitchoverServers.ExecuteAsync(options.SourceUri, "BEGIN; INSERT INTO t VALUES (1); PREPARE TRANSACTION 'forgotten'");
         try
         {
-            var facts = await FactsReader.ReadAsync(options with { Stop = SwitchoverStop.Gate }, SwitchoverServers.Application, TimeProvider.System, Token);
+            var facts = await FactsReader.ReadAsync(options with { Stop = SwitchoverStop.Gate }, new() { ExecutorLock = -5_000_000_000 }, SwitchoverServers.Application, TimeProvider.System, Token);
             var source = facts.Source;
             Assert.Equal((DatabaseProblem.None, DatabaseProblem.None), (source.Problem, facts.Target.Problem));
             Assert.Equal((busy.PostgreSqlVersion.Major, "LATIN1", 2L), (source.Major, source.Encoding, source.LargeObjects));
@@ -153,5 +153,5 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
         [.. assessment.Checks.Where(c => c.Status == CheckStatus.Failed).Select(c => c.Name)];
 
     private static async Task<SwitchoverAssessment> AssessAsync(SwitchoverOptions options) => SwitchoverPreflight.Assess(
-        await FactsReader.ReadAsync(options, SwitchoverServers.Application, TimeProvider.System, Token), options);
+        await FactsReader.ReadAsync(options, new(), SwitchoverServers.Application, TimeProvider.System, Token), options);
 }

@@ -28,7 +28,7 @@ public sealed class MoveToClusterTests(MoveToClusterTests.One own, MoveToCluster
         await SwitchoverServers.ExecuteAsync(options.SourceUri, "CREATE SCHEMA shop AUTHORIZATION app CREATE TABLE t (id serial PRIMARY KEY)");
         await using (var databases = SwitchoverServers.Open(options))
         {
-            var checks = SwitchoverPreflight.Assess(await FactsReader.ReadAsync(options, "it", TimeProvider.System, Token), options).Checks;
+            var checks = SwitchoverPreflight.Assess(await FactsReader.ReadAsync(options, new(), "it", TimeProvider.System, Token), options).Checks;
             Assert.Contains("app", checks.Single(c => c.Name == "Passwords").Evidence, StringComparison.Ordinal);
             var verifier = await Sql.ScalarAsync(databases.Source, "SELECT rolpassword FROM pg_authid WHERE rolname = 'app'", Token);
             await Sql.ExecuteAsync(databases.Target, $"ALTER ROLE app PASSWORD '{verifier}'", Token);
