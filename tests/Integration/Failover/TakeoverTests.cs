@@ -191,12 +191,27 @@ public sealed class TakeoverTests(FastLeaderLab lab)
     {
         await lab.WaitUntilLedAndSoundAsync();
         var old = await lab.PrimaryAsync();
+        await FillPoolAsync();
         await using var meter = await lab.StartWritersAsync(16);
         await disturb(old);
         await lab.WaitUntilLedAndSoundAsync();
         var gap = await meter.StopAsync(CancellationToken.None);
         Assert.Equal((0L, 0L), (gap.LostCommits, gap.DoubledCommits));
         return (old, gap);
+    }
+
+    /// <summary>PgBouncer refuses its clients when a login to the server breaks off, and a pool that is full begins none.</summary>
+    private async Task FillPoolAsync(int connections = 10)
+    {
+        await using var connection = new Npgsql.NpgsqlConnection(lab.ConnectionString("app"));
+        await connection.OpenAsync(Token);
+        await using var transaction = await connection.BeginTransactionAsync(Token);
+        await using var command = new Npgsql.NpgsqlCommand("SELECT 1", connection);
+        await command.ExecuteScalarAsync(Token);
+        if (connections > 1)
+        {
+            await FillPoolAsync(connections - 1);
+        }
     }
 
     private async Task<string?> LeaderAsync() =>
