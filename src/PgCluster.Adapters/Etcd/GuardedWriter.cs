@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Etcdserverpb;
 using Google.Protobuf;
 using Mvccpb;
@@ -25,9 +26,12 @@ internal sealed record GuardedWrite(bool Written, long Revision, KeySnapshot? Af
 /// when its effect is there, and is repeated when it was overwritten: the last writer wins in any case. A conditional one may be the proof
 /// of who won something, so it fails and says that its outcome is not known.</item>
 /// </list>
+/// A report is put again every second, so its guard is what the last put left. A guard that is out of date fails like any other.
 /// </remarks>
 internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLease)
 {
+    private readonly ConcurrentDictionary<string, KeySnapshot> _reports = new(StringComparer.Ordinal);
+
     /// <summary>Does the operations unless <paramref name="wanted"/> says no to the keys as they are.</summary>
     /// <param name="operations">What to do, each key once.</param>
     /// <param name="conditions">Further keys that <paramref name="wanted"/> looks at, and whether the write is conditional.</param>
@@ -40,7 +44,8 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
         RequestBudget budget)
     {
         string[] keys = [.. operations.Select(operation => operation.Key).Concat(conditions.Select(condition => condition.Key)).Distinct()];
-        var snapshot = await ReadAsync(keys, budget).ConfigureAwait(false);
+        var report = conditions.Count == 0 && operations is [StoreOperation.Put { Lease: not null } put] ? put : null;
+        var snapshot = report is not null && _reports.TryRemove(report.Key, out var left) ? left : await ReadAsync(keys, budget).ConfigureAwait(false);
         KeySnapshot? doubt = null;
         while (true)
         {
@@ -82,6 +87,11 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
             }
             else if (response.Succeeded)
             {
+                if (report is not null)
+                {
+                    _reports[report.Key] = snapshot.After(report, response.Header.Revision);
+                }
+
                 return new GuardedWrite(true, response.Header.Revision, null);
             }
             else
@@ -175,6 +185,12 @@ internal sealed record KeySnapshot(long Revision, IReadOnlyDictionary<string, Ke
         StoreCondition.CreateRevisionIs create => this[condition.Key].CreateRevision == create.CreateRevision,
         StoreCondition.ValueIs value => this[condition.Key].Value == value.Value,
         _ => throw new PgClusterException(Reason.Internal, $"Unknown condition {condition.GetType().Name}."),
+    });
+
+    /// <summary>The key as a put at that revision leaves it.</summary>
+    public KeySnapshot After(StoreOperation.Put put, long revision) => new(revision, new Dictionary<string, KeyState>
+    {
+        [put.Key] = new(put.Value, this[put.Key].Exists ? this[put.Key].CreateRevision : revision, revision, this[put.Key].Version + 1, put.Lease?.Id ?? 0),
     });
 
     /// <summary>True when no key was written between the two.</summary>

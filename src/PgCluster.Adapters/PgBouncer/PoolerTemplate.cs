@@ -37,18 +37,23 @@ internal sealed class PoolerTemplate : IPoolerConfig
 
     /// <summary>The template with the variables' values in it.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the template or a value cannot be used.</exception>
-    public async Task<string> RenderAsync(PoolerTarget target, CancellationToken cancellationToken)
+    public async Task<string> RenderAsync(PoolerTarget target, CancellationToken cancellationToken) =>
+        Render(await ReadAsync(cancellationToken).ConfigureAwait(false), target).Text;
+
+    private async Task<string> ReadAsync(CancellationToken cancellationToken)
     {
-        string template;
         try
         {
-            template = await File.ReadAllTextAsync(_templateFile, cancellationToken).ConfigureAwait(false);
+            return await File.ReadAllTextAsync(_templateFile, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
             throw Invalid($"failed to read the PgBouncer template {_templateFile}: {exception.Message}", _templateFile, exception);
         }
+    }
 
+    private (string Text, PgBouncerFile File) Render(string template, PoolerTarget target)
+    {
         var text = Fill(template, target);
         var file = PgBouncerFile.Read(text, _templateFile);
         if (file.IsComplete && file.Entries.LastOrDefault(entry => entry is { Section: "pgbouncer", Name: RequiredSetting })?.Value.Split([',', ' ', '\t']).Contains(RequiredParameter) != true)
@@ -57,7 +62,7 @@ internal sealed class PoolerTemplate : IPoolerConfig
             throw Invalid($"the PgBouncer template {_templateFile} needs {RequiredSetting} with {RequiredParameter} in it", _templateFile);
         }
 
-        return text;
+        return (text, file);
     }
 
     public async Task WriteAsync(PoolerTarget target, CancellationToken cancellationToken)
@@ -112,16 +117,8 @@ internal sealed class PoolerTemplate : IPoolerConfig
     {
         try
         {
-            foreach (var primary in primaries)
-            {
-                var text = await RenderAsync(new PoolerTarget(primary), cancellationToken).ConfigureAwait(false);
-                if (PgBouncerFileCheck.MistakeIn(PgBouncerFile.Read(text, _templateFile), primary, running) is { } mistake)
-                {
-                    return mistake;
-                }
-            }
-
-            return null;
+            var template = await ReadAsync(cancellationToken).ConfigureAwait(false);
+            return primaries.Select(primary => PgBouncerFileCheck.MistakeIn(Render(template, new(primary)).File, primary, running)).FirstOrDefault(mistake => mistake is not null);
         }
         catch (PgClusterException e) when (e.Reason == Reason.InvalidConfiguration)
         {

@@ -18,13 +18,12 @@ internal sealed class CollationWatch(TimeProvider time)
 
     /// <summary>The databases; none before PostgreSQL 15, which does not know.</summary>
     /// <param name="postmaster">Its process: another one may run with other libraries.</param>
-    /// <param name="major">Its major version.</param>
     /// <param name="ask">Runs a statement.</param>
-    internal async Task<IReadOnlyList<string>> ReadAsync(int postmaster, int major, Func<string, Task<string?>> ask)
+    internal async Task<IReadOnlyList<string>> ReadAsync(int postmaster, string dataDirectory, Func<string, Task<string?>> ask)
     {
-        if (major >= FirstVersion && (postmaster != _postmaster || time.GetElapsedTime(_askedAt) > Between))
+        if (postmaster != _postmaster || time.GetElapsedTime(_askedAt) > Between)
         {
-            _databases = (await ask(Sql).ConfigureAwait(false))?.Split('\n') ?? [];
+            _databases = PostgresBinaries.ReadMajor(dataDirectory) >= FirstVersion ? (await ask(Sql).ConfigureAwait(false))?.Split('\n') ?? [] : [];
             (_postmaster, _askedAt) = (postmaster, time.GetTimestamp());
         }
 

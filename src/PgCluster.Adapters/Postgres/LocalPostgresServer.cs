@@ -82,7 +82,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
             {
                 CopyObstacle = KnownCopyObstacle(postmaster),
                 OtherCollations = await _collations.ReadAsync(
-                    postmaster.Pid, PostgresBinaries.ReadMajor(_options.DataDirectory) ?? 0, sql => _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken)).ConfigureAwait(false),
+                    postmaster.Pid, _options.DataDirectory, sql => _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken)).ConfigureAwait(false),
             };
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)

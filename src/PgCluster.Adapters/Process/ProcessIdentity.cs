@@ -58,44 +58,32 @@ internal readonly record struct ProcessIdentity(int Pid, long StartTicks)
     public async Task WaitForExitAsync(TimeProvider time, CancellationToken cancellationToken)
     {
         var descriptor = Posix.OpenPidfd(Pid);
-        try
+        if (descriptor >= 0)
         {
-            if (!IsRunning)
-            {
-                return;
-            }
-
-            if (descriptor >= 0)
-            {
-                // A thread of its own: the wait lasts as long as the process, and the pool's threads are few.
-                await Task.Factory.StartNew(
-                    () => BlockUntilReadable(descriptor, cancellationToken),
-                    CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).ConfigureAwait(false);
-                cancellationToken.ThrowIfCancellationRequested();
-                return;
-            }
-
-            while (IsRunning)
-            {
-                await Task.Delay(PollInterval, time, cancellationToken).ConfigureAwait(false);
-            }
+            // A thread of its own: the wait lasts as long as the process, and the pool's threads are few.
+            var self = this;
+            await Task.Factory.StartNew(
+                () => self.BlockUntilExit(descriptor, cancellationToken),
+                CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).WaitAsync(cancellationToken).ConfigureAwait(false);
+            cancellationToken.ThrowIfCancellationRequested();
+            return;
         }
-        finally
+
+        while (IsRunning)
         {
-            if (descriptor >= 0)
-            {
-                _ = Posix.Close(descriptor);
-            }
+            await Task.Delay(PollInterval, time, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private static void BlockUntilReadable(int descriptor, CancellationToken cancellationToken)
+    private void BlockUntilExit(int descriptor, CancellationToken cancellationToken)
     {
         var poll = new Posix.PollDescriptor { Descriptor = descriptor, Events = Posix.PollIn };
 
-        // The end of the process wakes poll at once; the 50 ms only bound how late a cancellation is seen.
-        while (!cancellationToken.IsCancellationRequested && Posix.Poll(ref poll, 1, 50) <= 0)
+        // The end of the process wakes poll at once; the five seconds only bound how long this thread outlives a cancellation.
+        while (!cancellationToken.IsCancellationRequested && IsRunning && Posix.Poll(ref poll, 1, 5000) <= 0)
         {
         }
+
+        _ = Posix.Close(descriptor);
     }
 }

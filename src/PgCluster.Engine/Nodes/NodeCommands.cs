@@ -44,8 +44,9 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     public async Task<PostgresShutdown> StopPrimaryAsync(OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken)
     {
         using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
-        await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        var status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
+        var probe = _node.Server.ProbeAsync(cancellationToken);
+        await Task.WhenAll(VerifyAsync(operation, cancellationToken), probe).ConfigureAwait(false);
+        var status = await probe.ConfigureAwait(false);
         if (status is not { Role: NodeRole.Primary, State: NodeState.Running })
         {
             throw new PgClusterException(Reason.PlanStale, $"{Name} is {status.Role} and {status.State}") { Target = Name };

@@ -12,6 +12,9 @@ namespace PgCluster.Engine.Pooling;
 internal sealed class TemplateWatch(
     string pooler, IPoolerConsole console, IPoolerConfig config, IReadOnlyCollection<PrimaryAddress> primaries, TimeSpan timeout, TimeProvider timeProvider, ILogger<TemplateWatch> logger)
 {
+    // Which settings PgBouncer knows changes only with its version.
+    private const int LooksPerQuestion = 10;
+
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     /// <summary>Called after every change of <see cref="Mistake"/>.</summary>
@@ -23,11 +26,17 @@ internal sealed class TemplateWatch(
     /// <summary>Looks until the token ends; that is no error.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        while (!cancellationToken.IsCancellationRequested)
+        PoolerSetup? running = null;
+        for (var look = 0L; !cancellationToken.IsCancellationRequested; look++)
         {
             try
             {
-                Note(await config.MistakeAsync(primaries, await AskAsync(cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false));
+                if (running is null || Mistake is not null || look % LooksPerQuestion == 0)
+                {
+                    running = await AskAsync(cancellationToken).ConfigureAwait(false);
+                }
+
+                Note(await config.MistakeAsync(primaries, running, cancellationToken).ConfigureAwait(false));
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {

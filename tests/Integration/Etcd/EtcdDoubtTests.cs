@@ -93,6 +93,22 @@ public sealed class EtcdDoubtTests(EtcdServerFixture fixture) : IClassFixture<Et
         Assert.Equal(2, (await Store.GetAsync("/state", Token))!.Version);
     }
 
+    [Fact]
+    public async Task A_report_is_put_once_after_other_writes_and_when_its_answer_is_lost()
+    {
+        await using var lease = await Store.GrantLeaseAsync(TimeSpan.FromSeconds(60), Token);
+        await Store.PutAsync("/k", "first", lease, Token);
+        await Store.DeleteAsync("/k", Token);
+        var created = await Store.PutAsync("/k", "again", lease, Token);
+        await Store.PutAsync("/k", "other", null, Token);
+        await Store.PutAsync("/k", "ours", lease, Token);
+
+        _cutter.LoseResponses();
+        var last = await Store.PutAsync("/k", "last", lease, Token);
+
+        Assert.Equal(new StoreEntry("/k", "last", created, last, 4), await Store.GetAsync("/k", Token));
+    }
+
     public async ValueTask DisposeAsync()
     {
         _cutter.Cut();
