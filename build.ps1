@@ -45,7 +45,8 @@ if (-not (Get-Command -Name dotnet -CommandType Application -ErrorAction Ignore)
     exit 1
 }
 
-$said = dotnet build build/Build.csproj -c Release -v quiet -nodeReuse:false
+# Without analyzers, and leaving no compiler behind: the tasks start one with their own settings.
+$said = dotnet build build/Build.csproj -c Release -v quiet -nodeReuse:false -p:UseSharedCompilation=false -p:IsImplicitlyTriggeredBuild=true -p:OptimizeImplicitlyTriggeredBuild=true
 if ($LASTEXITCODE -ne 0) {
     $said | ForEach-Object { [Console]::Error.WriteLine($_) }
     exit $LASTEXITCODE

@@ -17,7 +17,7 @@ usage: ./build.sh TASK
     --for AREA …    all tests of these areas: Failover, Switchover, …
     --changed       the quick run, and all tests of the areas that differ from the main branch
     --servers NAME  the integration suite with the servers of another Debian release: bookworm, trixie or sid; also before --all, --soak and --for
-  build           builds everything
+  build           builds everything, with the analyzers
   install         installs the module, so that Import-Module PgCluster finds it; for all users with --scope all
   pack            makes the packages in artifacts/packages: the module for Install-PSResource, and the agent for Debian and Ubuntu
   clean           removes everything that was built
@@ -269,5 +269,6 @@ case $task in
         ;;
 esac
 
-said=$(dotnet build build/Build.csproj -c Release -v quiet -nodeReuse:false 2>&1 </dev/null) || die "build/Build.csproj does not build: $said"
+# Without analyzers, and leaving no compiler behind: the tasks start one with their own settings.
+said=$(dotnet build build/Build.csproj -c Release -v quiet -nodeReuse:false -p:UseSharedCompilation=false -p:IsImplicitlyTriggeredBuild=true -p:OptimizeImplicitlyTriggeredBuild=true 2>&1 </dev/null) || die "build/Build.csproj does not build: $said"
 exec dotnet artifacts/bin/Build/release/pgcluster-build.dll "$@" "${pwsh[@]}"

@@ -58,7 +58,7 @@ sealed class NativeAgent(Repository repository, TextWriter log)
             return "neither clang nor gcc is installed, and one of them has to link it";
         }
 
-        string[] options = ["-r", RuntimeIdentifier, "-p:NativeAgent=true"];
+        string[] options = ["-r", RuntimeIdentifier, "-p:NativeAgent=true", .. Tool.WithoutAnalyzers];
         try
         {
             await Tool.DotnetAsync(["restore", repository.Path(Project), .. options], log, cancellationToken);

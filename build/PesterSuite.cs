@@ -34,7 +34,7 @@ sealed class PesterSuite(Repository repository, string? pwsh, TextWriter log)
                 "-NoLogo", "-NoProfile", "-NonInteractive", "-File", repository.Path("build", "Invoke-PesterSuite.ps1"),
                 "-Pester", Repository.Pester, "-ModulePath", repository.ModulePath, "-Report", report, "-List", string.Join(Path.PathSeparator, files),
             ],
-            log, budget, cancellationToken);
+            log, budget, cancellationToken, new Dictionary<string, string> { ["DOTNET_TieredPGO"] = "0" });
         var result = File.Exists(report) ? SuiteResult.FromPester(Name, await File.ReadAllLinesAsync(report, cancellationToken)) : new SuiteResult(Name, 0, 0, 0);
         return exit switch
         {

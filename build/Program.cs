@@ -30,7 +30,7 @@ try
             await BuildAsync("PgCluster.slnx");
             return 0;
         case "pack" when words.Count == 0:
-            await BuildAsync("build/Module.slnf");
+            await BuildAsync("build/Module.slnf", Tool.WithoutAnalyzers);
             log.WriteLine($"packed {ModulePackage.Write(await new Packer(repository, log).PackAsync(cancelled.Token), repository.Packages)}");
             if (await new NativeAgent(repository, log).FindAsync(cancelled.Token) is { } agent)
             {
@@ -43,14 +43,14 @@ try
 
             return 0;
         case "install" when words is [] or ["--scope", _]:
-            await BuildAsync("build/Module.slnf");
+            await BuildAsync("build/Module.slnf", Tool.WithoutAnalyzers);
             log.WriteLine($"installed {Installer.Install(await new Packer(repository, log).PackAsync(cancelled.Token), words.ElementAtOrDefault(1) ?? "user")}");
             return 0;
         case "test":
             try
             {
                 var selection = await TestSelection.ParseAsync(words, repository, log, cancelled.Token);
-                await BuildAsync(selection.Depth == TestDepth.All ? "PgCluster.slnx" : "build/Tests.slnf");
+                await BuildAsync(selection.Depth == TestDepth.All ? "PgCluster.slnx" : "build/Tests.slnf", words.Count == 0 ? Tool.WithoutAnalyzers : []);
                 return await new Suites(repository, pwsh, selection, log).RunAsync(cancelled.Token) ? 0 : 1;
             }
             catch (BuildException e)
@@ -60,8 +60,7 @@ try
             }
 
         case "demo" when words.Count == 0:
-            // Leaves the analyzers out, which take most of a build's time, in a way that makes the next ordinary build run them.
-            await BuildAsync("build/Module.slnf", "-p:IsImplicitlyTriggeredBuild=true", "-p:OptimizeImplicitlyTriggeredBuild=true");
+            await BuildAsync("build/Module.slnf", Tool.WithoutAnalyzers);
             return await new Demo(repository, pwsh, json, log).RunAsync(cancelled.Token);
         default:
             await Console.Error.WriteLineAsync($"'{string.Join(' ', args)}' is no task: './build.sh help' has them.");

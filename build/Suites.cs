@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace PgCluster.Build;
 
-/// <summary>Runs the suites one after the other, says what each did and what was not run, and ends with one line that sums up.</summary>
+/// <summary>Runs the suites, says what each did and what was not run, and ends with one line that sums up.</summary>
 sealed class Suites(Repository repository, string? pwsh, TestSelection selection, TextWriter log)
 {
     /// <summary>How long the unit, integration and Pester suites may take. All of them, and a build, fit into what continuous integration has.</summary>
@@ -29,11 +29,18 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
 
         var environment = EnvironmentWith(await compiling);
         ModulePackage.Write(await new Packer(repository, log).PackAsync(cancellationToken, quickly: isHurried), repository.Packages);
+
+        // The quick tests mostly wait for their servers. The others load the machine, or need it quiet.
+        var integration = new XunitSuite(repository, log).RunAsync("Integration", selection, Budgets.Integration, environment, cancellationToken);
+        if (selection is not { Depth: TestDepth.Quick, Areas.Count: 0 })
+        {
+            await integration;
+        }
+
         SuiteResult?[] results =
         [
             unit,
-            await new XunitSuite(repository, log).RunAsync("Integration", selection, Budgets.Integration, environment, cancellationToken),
-            await new PesterSuite(repository, pwsh, log).RunAsync(selection, Budgets.Pester, cancellationToken),
+            .. await Task.WhenAll(integration, new PesterSuite(repository, pwsh, log).RunAsync(selection, Budgets.Pester, cancellationToken)),
             selection.Depth == TestDepth.All ? await new BenchRound(repository, environment, log).RunAsync(cancellationToken) : null,
         ];
         return Report([.. results.OfType<SuiteResult>()]);

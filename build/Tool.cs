@@ -6,6 +6,18 @@ namespace PgCluster.Build;
 /// <summary>Runs programs and ends what it started when the build is cancelled or a budget is over.</summary>
 static class Tool
 {
+    /// <summary>Options of a build that leave the analyzers out, in a way that makes the next ordinary build run them.</summary>
+    public static readonly string[] WithoutAnalyzers = ["-p:IsImplicitlyTriggeredBuild=true", "-p:OptimizeImplicitlyTriggeredBuild=true"];
+
+    // Compilers end before profiling their own code pays, and make much garbage: this saves two fifths of their time. The size is hexadecimal, 64 MB.
+    static readonly Dictionary<string, string> ForCompilers = new()
+    {
+        ["DOTNET_TieredPGO"] = "0",
+        ["DOTNET_gcServer"] = "0",
+        ["DOTNET_gcConcurrent"] = "0",
+        ["DOTNET_GCgen0size"] = "4000000",
+    };
+
     /// <summary>Whether a program is on the PATH.</summary>
     public static bool IsInstalled(string program) =>
         (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries).Any(folder => File.Exists(Path.Combine(folder, program)));
@@ -82,7 +94,7 @@ static class Tool
         // A build node that stays behind would hold the pipes of whoever started the build open.
         string[] all = [.. arguments, "-v", "quiet", "-nodeReuse:false"];
         using var said = new StringWriter();
-        if (await RunAsync("dotnet", all, said, null, cancellationToken) is not 0)
+        if (await RunAsync("dotnet", all, said, null, cancellationToken, ForCompilers) is not 0)
         {
             foreach (var line in said.ToString().Split(Environment.NewLine).Where(l => l.Length > 0).Distinct(StringComparer.Ordinal))
             {
