@@ -57,6 +57,22 @@ internal sealed partial class PgBouncerConsole
         }
     }
 
+    /// <summary>Returns when a pause can follow at once, and PgBouncer is logging in to no server.</summary>
+    public async Task UntilNoLoginAsync(CancellationToken cancellationToken)
+    {
+        if (_ready is null)
+        {
+            await PreparePauseAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        while (await AskAsync("SHOW POOLS", static (pools, _) => LogsIn(pools), cancellationToken).ConfigureAwait(false))
+        {
+            await Task.Delay(PollInterval, _time, cancellationToken).ConfigureAwait(false);
+        }
+
+        static bool LogsIn(QueryResult pools) => Enumerable.Range(0, pools.RowCount).Any(row => pools.Number(row, "sv_login") > 0);
+    }
+
     public async Task PauseAsync(CancellationToken cancellationToken)
     {
         try

@@ -14,6 +14,7 @@ internal sealed class KeptPooler : IAsyncDisposable
     // What a server that is there still has to say arrives within it.
     private static readonly TimeSpan Grace = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan ClientsLeave = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan LoginsEnd = TimeSpan.FromMilliseconds(500);
 
     private readonly PgBouncerConsole _console;
     private readonly PgBouncerRestart _restart;
@@ -42,6 +43,20 @@ internal sealed class KeptPooler : IAsyncDisposable
     public Task<PoolerInfo> ProbeAsync(CancellationToken cancellationToken) => _probe.ProbeAsync(cancellationToken);
 
     public Task PreparePauseAsync(CancellationToken cancellationToken) => _console.PreparePauseAsync(cancellationToken);
+
+    /// <summary>
+    /// Comes right before a planned pause. PgBouncer takes a login to the server that a pause cuts off for a failed one, and refuses clients
+    /// for server_login_retry after that. What is wrong with the pooler, the pause will say.
+    /// </summary>
+    public async Task LetLoginsEndAsync(CancellationToken cancellationToken)
+    {
+        if (Keeper.Status.State == PoolerState.Active)
+        {
+            using var limit = new TimeLimit(LoginsEnd, _time, cancellationToken);
+            await _console.UntilNoLoginAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellationToken.ThrowIfCancellationRequested();
+        }
+    }
 
     /// <summary>Returns when the pooler itself says that each of its databases leads there.</summary>
     public async Task<TimeSpan> ConfirmTargetAsync(PoolerTarget target, CancellationToken cancellationToken)

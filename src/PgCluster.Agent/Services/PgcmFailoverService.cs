@@ -20,6 +20,7 @@ internal sealed class PgcmFailoverService(IReadOnlyList<KeptPooler> poolers, IPg
 
     public override async Task<PauseResponse> pause(PauseRequest request, ServerCallContext context)
     {
+        await Task.WhenAll(poolers.Select(p => p.LetLoginsEndAsync(context.CancellationToken))).ConfigureAwait(false);
         var created = time.GetUtcNow();
 
         // It means "never" by 0, and here every pause ends.

@@ -14,12 +14,21 @@ internal sealed class PoolerKeeperService(IReadOnlyList<KeptPooler> poolers) : P
         PoolerJson = PoolerRegistration.ToJson(await Find(request.Pooler).ProbeAsync(context.CancellationToken).ConfigureAwait(false)),
     };
 
-    public override async Task<PausePoolerResponse> Pause(PausePoolerRequest request, ServerCallContext context) => new()
+    public override async Task<PausePoolerResponse> Pause(PausePoolerRequest request, ServerCallContext context)
     {
-        Lease = PeerMessages.ToWire(await Find(request.Pooler).Keeper.PauseAsync(
+        var pooler = Find(request.Pooler);
+
+        // No login ends at a primary that is gone.
+        if (!PromotionPause.Is(request.LeaseId))
+        {
+            await pooler.LetLoginsEndAsync(context.CancellationToken).ConfigureAwait(false);
+        }
+
+        var lease = await pooler.Keeper.PauseAsync(
             request.LeaseId, request.Holder, TimeSpan.FromMilliseconds(request.TimeoutMs), TimeSpan.FromMilliseconds(request.ExpiryMs),
-            context.CancellationToken).ConfigureAwait(false)),
-    };
+            context.CancellationToken).ConfigureAwait(false);
+        return new() { Lease = PeerMessages.ToWire(lease) };
+    }
 
     public override async Task<PausePoolerResponse> PreparePause(PausePoolerRequest request, ServerCallContext context)
     {

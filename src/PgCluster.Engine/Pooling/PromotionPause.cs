@@ -17,12 +17,14 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
     /// <summary>The id of the pauses for the end of a term.</summary>
     public static string LeaseOf(string term) => Prefix + term;
 
+    public static bool Is(string leaseId) => leaseId.StartsWith(Prefix, StringComparison.Ordinal);
+
     /// <summary>
     /// Whether the end of one pause is also the end of another: of that for an earlier term, which sorts before. A leader may come back and go again before anybody has ended the pause
     /// for its first loss, and whoever takes over knows only the last term.
     /// </summary>
     public static bool EndsAlso(string ended, string held) =>
-        ended.StartsWith(Prefix, StringComparison.Ordinal) && held.StartsWith(Prefix, StringComparison.Ordinal) && string.CompareOrdinal(held, ended) < 0;
+        Is(ended) && Is(held) && string.CompareOrdinal(held, ended) < 0;
 
     /// <summary>Begins to pause: the requests are on their way when this returns, where it is known whom to ask. Whatever follows goes on beside the caller.</summary>
     public void Begin() => _pauses = PauseAllAsync();

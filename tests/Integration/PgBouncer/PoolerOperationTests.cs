@@ -88,6 +88,49 @@ public sealed class PoolerOperationTests(ClusterLab lab)
         }
     }
 
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_planned_pause_cuts_off_no_login_to_the_server()
+    {
+        await lab.WaitUntilSoundAsync();
+        var config = lab.Config.Poolers.Single(p => p.Name == "app");
+        var keeper = lab.Peers.Pooler("app", config.Keeper.ToString());
+        await using var console = Agent.Services.KeptPooler.OpenConsole(config, TimeProvider.System);
+        var primary = await lab.PrimaryAsync();
+        var postmaster = lab.Postmaster(primary);
+
+        // This empties the pool.
+        await PauseAndResumeAsync();
+        await SetAsync("app", "server_login_retry", 5);
+        postmaster.Signal(UnixSignal.Stop);
+        try
+        {
+            var first = lab.WriteThroughAsync("app");
+            await Poll.UntilAsync("PgBouncer logs in", async () => (await console.ShowServersAsync(Token)).Count > 0);
+            var pause = PauseAndResumeAsync();
+            await Task.Delay(TimeSpan.FromMilliseconds(100), Token);
+            postmaster.Signal(UnixSignal.Continue);
+            await pause;
+
+            await using var next = new Npgsql.NpgsqlConnection(lab.ConnectionString("app"));
+            await next.OpenAsync(Token);
+            await using var port = new Npgsql.NpgsqlCommand("SELECT inet_server_port()", next);
+            Assert.Equal(lab.PortOf(primary), await port.ExecuteScalarAsync(Token));
+            await first;
+        }
+        finally
+        {
+            postmaster.Signal(UnixSignal.Continue);
+            await SetAsync("app", "server_login_retry", 0.1);
+        }
+
+        async Task PauseAndResumeAsync()
+        {
+            var lease = await keeper.PauseAsync(Guid.NewGuid().ToString("n"), "test", TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(20), Token);
+            await keeper.ResumeAsync(lease.Id, Token);
+        }
+    }
+
     /// <summary>A keeper answers first and writes to etcd afterwards: a new watch could still hear of an earlier test's pause.</summary>
     private async Task WaitUntilPausesAreRegisteredAsync()
     {

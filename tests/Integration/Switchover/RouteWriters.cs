@@ -26,7 +26,11 @@ internal sealed class RouteWriters : IAsyncDisposable
     public static RouteWriters Start(string connectionString, int writers = 16) => new(connectionString, writers);
 
     /// <summary>True when the last row of each of them went there.</summary>
-    public bool AllWriteTo(int port) => _last.Count == _writers.Length && _last.Values.All(last => last == port);
+    public bool AllWriteTo(int port)
+    {
+        Assert.True(_errors.IsEmpty, string.Join("; ", _errors));
+        return _last.Count == _writers.Length && _last.Values.All(last => last == port);
+    }
 
     /// <summary>Lets the inserts in flight end.</summary>
     public async Task StopAsync()
