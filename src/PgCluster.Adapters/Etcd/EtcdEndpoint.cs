@@ -78,7 +78,7 @@ internal sealed class EtcdEndpoint : IDisposable
     {
         try
         {
-            if (_time.GetElapsedTime(Volatile.Read(ref _aliveAt)) >= _patience / 2)
+            if (_time.GetElapsedTime(Volatile.Read(ref _aliveAt)) >= _patience)
             {
                 await GetStatusAsync(token: null, _patience, CancellationToken.None).ConfigureAwait(false);
             }
@@ -88,6 +88,6 @@ internal sealed class EtcdEndpoint : IDisposable
             // Any answer proves life.
         }
 
-        await Task.Delay(_patience, _time).ConfigureAwait(false);
+        await Task.Delay(_time.OnBeat(_patience), _time).ConfigureAwait(false);
     }
 }

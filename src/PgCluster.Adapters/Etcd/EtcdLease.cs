@@ -136,7 +136,7 @@ internal sealed class EtcdLease : IStoreLease
                 var due = (_timeToLive / RenewalsInALife) - _client.Time.GetElapsedTime(_renewedAt);
                 if (due > TimeSpan.Zero && failures == 0 && !suspected)
                 {
-                    await Task.Delay(due, _client.Time, running.Token).ConfigureAwait(false);
+                    await Task.Delay(_client.Time.OnBeat(due), _client.Time, running.Token).ConfigureAwait(false);
                 }
 
                 var endpoint = stream?.Endpoint ?? _client.Current;

@@ -15,6 +15,7 @@ internal static class GuardLoop
 
     /// <summary>Runs until its data directory is gone, or another guard has taken its place.</summary>
     /// <param name="log">Where it says what it did.</param>
+    /// <param name="time">The clock of its sleeps.</param>
     public static async Task RunAsync(string dataDirectory, TextWriter log, TimeProvider time)
     {
         using var file = GuardFile.Open(GuardFile.PathOf(dataDirectory));
@@ -42,9 +43,7 @@ internal static class GuardLoop
                 continue;
             }
 
-#pragma warning disable RS0030 // The process does nothing else, and a timer would wake four threads for each look.
-            Thread.Sleep(deadline > 0 && left < LongestSleep ? left + TimeSpan.FromMilliseconds(1) : LongestSleep);
-#pragma warning restore RS0030
+            await Task.Delay(deadline > 0 && left < LongestSleep ? left + TimeSpan.FromMilliseconds(1) : LongestSleep, time).ConfigureAwait(false);
         }
     }
 

@@ -8,8 +8,8 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Health;
 
 /// <summary>
-/// One observer: looks at all nodes at once, keeps its own view of each, and writes what it saw as one key under its lease; again health.interval after the end
-/// of that. A store that fails is logged and outlived; the own view goes on without it.
+/// One observer: looks at all nodes at once, keeps its own view of each, and writes what it saw as one key under its lease; again on the last beat
+/// within health.interval. A store that fails is logged and outlived; the own view goes on without it.
 /// </summary>
 /// <param name="observer">Its name: no two observers may have the same; an agent's is that of its node.</param>
 /// <param name="store">Where it writes.</param>
@@ -60,7 +60,7 @@ internal sealed class HealthMonitor(
             {
                 await LookAsync(cancellationToken).ConfigureAwait(false);
                 await TryWriteAsync(cancellationToken).ConfigureAwait(false);
-                await Task.Delay(config.Health.Interval, time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(time.OnBeat(config.Health.Interval), time, cancellationToken).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)

@@ -79,7 +79,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     {
         get
         {
-            var regular = _node is { Intent.Starting: true, FoundRunning: false } ? TimeSpan.FromMilliseconds(200) : _node.Config.Agent.ProbeInterval;
+            var regular = _node is { Intent.Starting: true, FoundRunning: false } ? TimeSpan.FromMilliseconds(200) : _node.Time.OnBeat(_node.Config.Agent.ProbeInterval);
             return _situation.NextSilence is { } next && next > TimeSpan.Zero && next < regular ? next : regular;
         }
     }
@@ -385,6 +385,12 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     /// <summary>Replicates from a new leader before the next round: commits may be waiting for this standby.</summary>
     private void OnLeader(StoreEvent seen, CancellationToken cancellationToken)
     {
+        if (seen is StoreEvent.Put && LeaderRecord.FromJson(seen.After?.Value) is { YieldsTo: not null })
+        {
+            // Nobody else leads yet, and a round would hold the gate just when the order to take over comes.
+            return;
+        }
+
         if (seen is StoreEvent.Put)
         {
             _following = Task.WhenAll(_following, _promotion.FollowAtOnceAsync(cancellationToken));

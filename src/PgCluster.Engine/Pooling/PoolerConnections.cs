@@ -43,7 +43,7 @@ internal sealed class PoolerConnections(IClusterStore store, IClusterPeers peers
                 // Who cannot be reached is left out by a pause too.
             }
 
-            await Task.Delay(Interval, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(time.OnBeat(Interval), time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 }

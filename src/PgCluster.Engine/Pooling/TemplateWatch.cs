@@ -43,7 +43,7 @@ internal sealed class TemplateWatch(
                 return;
             }
 
-            await Task.Delay(Interval, timeProvider, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(timeProvider.OnBeat(Interval), timeProvider, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

@@ -69,7 +69,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
                 NodeLog.Defect(_node.Logger, e);
             }
 
-            await Task.Delay(_node.Config.Agent.ProbeInterval, _node.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(_node.Time.OnBeat(_node.Config.Agent.ProbeInterval), _node.Time, cancellationToken).ConfigureAwait(false);
         }
     }
 
