@@ -1,0 +1,21 @@
+using PgCluster.Tests.Unit.Support;
+
+namespace PgCluster.Tests.Unit.Operations;
+
+public sealed class BeatTests
+{
+    [Theory]
+    [InlineData(0, 1000, 1000)]
+    [InlineData(30, 1000, 970)]
+    [InlineData(0, 1666, 1500)]
+    [InlineData(497, 500, 503)]
+    [InlineData(489, 500, 11)]
+    [InlineData(30, 499, 499)]
+    public void A_wait_ends_on_the_last_beat_within_it(int now, int wait, int expected)
+    {
+        var time = new FakeTimeProvider();
+        time.Advance(TimeSpan.FromMilliseconds(now));
+
+        Assert.Equal(TimeSpan.FromMilliseconds(expected), time.OnBeat(TimeSpan.FromMilliseconds(wait)));
+    }
+}
