@@ -25,11 +25,19 @@ sealed class PesterSuite(Repository repository, string? pwsh, TextWriter log)
             return new SuiteResult(Name, 0, 0, files.Count) { NotRun = [.. files.Select(f => new NotRun(Path.GetFileName(f), "there is no PowerShell 7.6 or newer"))] };
         }
 
+        return await RunAsync(pwsh, files, budget, cancellationToken) with
+        {
+            Repeat = failed => RunAsync(pwsh, files.Where(f => failed.Contains(Path.GetFileName(f))), budget, cancellationToken),
+        };
+    }
+
+    async Task<SuiteResult> RunAsync(string program, IEnumerable<string> files, TimeSpan budget, CancellationToken cancellationToken)
+    {
         var report = repository.Path("artifacts", "test-results", Name + ".json");
         Directory.CreateDirectory(Path.GetDirectoryName(report)!);
         File.Delete(report);
         var exit = await Tool.RunAsync(
-            pwsh,
+            program,
             [
                 "-NoLogo", "-NoProfile", "-NonInteractive", "-File", repository.Path("build", "Invoke-PesterSuite.ps1"),
                 "-Pester", Repository.Pester, "-ModulePath", repository.ModulePath, "-Report", report, "-List", string.Join(Path.PathSeparator, files),

@@ -27,6 +27,9 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
     /// <summary>The slowest parts: classes, or files.</summary>
     public IReadOnlyList<(string Name, double Seconds)> Slowest { get; init; } = [];
 
+    /// <summary>Runs these parts of the suite again; null where nothing ran.</summary>
+    public Func<IEnumerable<string>, Task<SuiteResult>>? Repeat { get; init; }
+
     /// <summary>A suite that broke before it could count.</summary>
     public static SuiteResult Broken(string name, string why) => new SuiteResult(name, 0, 0, 0).And(why);
 
@@ -53,7 +56,7 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
         var files = lines.Select(l => JsonSerializer.Deserialize<PesterFile>(l) ?? throw new BuildException("the Pester report has an empty line")).ToList();
         return new SuiteResult(name, files.Sum(f => f.Passed), files.Sum(f => f.Failed), files.Sum(f => f.Skipped))
         {
-            Failures = [.. files.SelectMany(f => f.Failures).Select(f => new Failure(f, null))],
+            Failures = [.. files.SelectMany(f => f.Failures.Select(text => new Failure(text, f.File)))],
             NotRun = [.. files.SelectMany(f => f.NotRun).Select(n => new NotRun(n, "skipped by the test itself"))],
             Slowest = Longest(files.Select(f => (f.File, f.Seconds))),
         };
@@ -83,8 +86,8 @@ sealed record SuiteResult(string Name, int Passed, int Failed, int Skipped)
 
 /// <summary>A failed test.</summary>
 /// <param name="Text">Its name, and below it what it said.</param>
-/// <param name="Method">By which xunit finds it again; null for what is no test.</param>
-sealed record Failure(string Text, string? Method);
+/// <param name="Part">The method or Pester file by which it is run again; null for what is no test.</param>
+sealed record Failure(string Text, string? Part);
 
 /// <summary>Something that was not run.</summary>
 /// <param name="Name">The test, or the file of tests.</param>

@@ -5,6 +5,8 @@ namespace PgCluster.Build;
 /// <summary>Runs the suites, says what each did and what was not run, and ends with one line that sums up.</summary>
 sealed class Suites(Repository repository, string? pwsh, TestSelection selection, TextWriter log)
 {
+    const int MostRepeated = 5;
+
     /// <summary>How long the unit, integration and Pester suites may take. All of them, and a build, fit into what continuous integration has.</summary>
     (TimeSpan Unit, TimeSpan Integration, TimeSpan Pester) Budgets => selection.Depth switch
     {
@@ -43,7 +45,26 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
             .. await Task.WhenAll(integration, new PesterSuite(repository, pwsh, log).RunAsync(selection, Budgets.Pester, cancellationToken)),
             selection.Depth == TestDepth.All ? await new BenchRound(repository, environment, log).RunAsync(cancellationToken) : null,
         ];
-        return Report([.. results.OfType<SuiteResult>()]);
+        var settled = new List<SuiteResult>();
+        foreach (var result in results.OfType<SuiteResult>())
+        {
+            settled.Add(await RepeatAsync(result));
+        }
+
+        return Report(settled);
+    }
+
+    /// <summary>What failed in a quick run is run once more, alone: what passes then is named as unstable.</summary>
+    async Task<SuiteResult> RepeatAsync(SuiteResult result)
+    {
+        if (selection.Depth != TestDepth.Quick || result.Repeat is null || result.Failures.Count is 0 or > MostRepeated || result.Failures.Any(f => f.Part is null))
+        {
+            return result;
+        }
+
+        log.WriteLine($"== {result.Name}: what failed, once more and alone");
+        var again = await result.Repeat(result.Failures.Select(f => f.Part!).Distinct());
+        return again.Failed > 0 || again.Passed == 0 ? result : result with { Passed = result.Passed + result.Failed, Failed = 0, Failures = [], Unstable = result.Failures };
     }
 
     // Other servers change nothing for unit tests and cmdlets.
@@ -51,6 +72,7 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
     {
         var result = await new XunitSuite(repository, log).RunAsync("Integration", selection, Budgets.Integration, EnvironmentWith(agent), cancellationToken)
             ?? throw new BuildException("these areas have no integration tests");
+        result = await RepeatAsync(result);
         var isSound = Report([result]);
         if (isSound && selection is { Depth: TestDepth.Quick or TestDepth.All, Areas.Count: 0 })
         {

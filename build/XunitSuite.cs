@@ -6,12 +6,10 @@ namespace PgCluster.Build;
 /// <summary>Runs a test project, which is an executable, and reads its report.</summary>
 sealed class XunitSuite(Repository repository, TextWriter log)
 {
-    const int MostRepeated = 5;
-
     // A run that is told to stop ends its tests and writes its report.
     static readonly TimeSpan ToReport = TimeSpan.FromSeconds(60);
 
-    /// <summary>Runs the selected tests. What failed in a quick run is run once more, alone: what passes then is named as unstable.</summary>
+    /// <summary>Runs the selected tests.</summary>
     /// <param name="project">Folder below tests/.</param>
     /// <param name="selection">Which tests.</param>
     /// <param name="budget">After that the run is stopped, and what it has done by then counts.</param>
@@ -27,15 +25,10 @@ sealed class XunitSuite(Repository repository, TextWriter log)
         }
 
         log.WriteLine($"== {name}");
-        var result = await RunAsync(name, project, selection.Servers, filters, budget, environment, cancellationToken);
-        if (selection.Depth != TestDepth.Quick || result.Failures.Count is 0 or > MostRepeated || result.Failures.Any(f => f.Method is null))
+        return await RunAsync(name, project, selection.Servers, filters, budget, environment, cancellationToken) with
         {
-            return result;
-        }
-
-        log.WriteLine($"== {name}: what failed, once more and alone");
-        var again = await RunAsync(name + "-again", project, selection.Servers, [.. result.Failures.SelectMany(f => (string[])["-method", f.Method!]).Distinct()], budget, environment, cancellationToken);
-        return again.Failed > 0 || again.Passed == 0 ? result : result with { Passed = result.Passed + result.Failed, Failed = 0, Failures = [], Unstable = result.Failures };
+            Repeat = methods => RunAsync(name + "-again", project, selection.Servers, methods.SelectMany(m => (string[])["-method", m]), budget, environment, cancellationToken),
+        };
     }
 
     async Task<SuiteResult> RunAsync(
