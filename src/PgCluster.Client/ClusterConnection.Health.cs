@@ -85,6 +85,8 @@ internal sealed partial class ClusterConnection
         var view = await viewing.ConfigureAwait(false);
         var ballot = view.Store.HasQuorum ? await OrNullAsync(ElectionBallot.ReadAsync(_store, _file, cancellationToken)).ConfigureAwait(false) : null;
         var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken).ConfigureAwait(false);
+        var servers = await settings.ConfigureAwait(false);
+        var hosts = PoolerAccess.Hosts(site.Config, view.Poolers.Select(p => p.Pooler), servers.Values.SelectMany(s => s.Access ?? []));
         return Checkup.Run(new CheckupFacts
         {
             Config = site.Config,
@@ -97,7 +99,8 @@ internal sealed partial class ClusterConnection
             Consensus = await agreeing.ConfigureAwait(false),
             Outlook = await rehearsing.ConfigureAwait(false),
             ClockOffsets = await clocks.ConfigureAwait(false),
-            Settings = await settings.ConfigureAwait(false),
+            Settings = servers,
+            Addresses = await HostAddresses.FindAsync(hosts, site.Config.Postgres.ConnectTimeout, _time, cancellationToken).ConfigureAwait(false),
         }).Concat(await certificates.ConfigureAwait(false)).ToArray();
     }
 

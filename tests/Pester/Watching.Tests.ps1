@@ -58,11 +58,26 @@ Describe 'A cluster that is checked' -Tag Cluster {
         $checks = Test-PgCluster -Detailed
         $checks | Should -BeOfType PgCluster.PreflightCheck
         foreach ($check in 'StoreQuorum', 'AgentAnswers', 'OnePrimary', 'PublishedPrimary', 'OneLeader', 'StandbyStreams', 'Consensus', 'Clock', 'NotSuspended',
-            'AutomaticFailover', 'Successor', 'CanBeRewound', 'RetrieveRetry') {
+            'AutomaticFailover', 'Successor', 'CanBeRewound', 'RetrieveRetry', 'PoolerAccess') {
             @($checks | Where-Object Name -EQ $check).Status | Should -Not -BeNullOrEmpty -Because $check
             $checks | Where-Object { $_.Name -eq $check -and $_.Status -ne 'Passed' } | Should -BeNullOrEmpty -Because $check
         }
         @($checks | Where-Object Name -EQ 'StandbyStreams').Count | Should -Be 2
+    }
+
+    It 'warns of a standby whose pg_hba.conf would refuse the poolers' {
+        $standby = Get-PgClusterNode | Where-Object Role -EQ Standby | Select-Object -First 1
+        $file = Join-Path ($playground.Servers | Where-Object Name -EQ $standby.Name).DataDirectory 'pg_hba.conf'
+        $before = [IO.File]::ReadAllText($file)
+        try {
+            [IO.File]::WriteAllText($file, "host all postgres localhost trust`n")
+            $check = Test-PgCluster -Detailed | Where-Object Name -EQ 'PoolerAccess'
+            $check.Status | Should -Be 'Warning'
+            $check.Evidence | Should -Match "from 127.0.0.1 \(database all, user all\), and that of $($standby.Name) does not"
+        }
+        finally {
+            [IO.File]::WriteAllText($file, $before)
+        }
     }
 
     It 'is still sound when it is suspended, with a warning' {

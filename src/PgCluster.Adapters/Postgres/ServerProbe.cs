@@ -1,9 +1,11 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net.Sockets;
+using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Health;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Adapters.Postgres;
@@ -33,6 +35,13 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
           (SELECT setting, sourcefile || ':' || sourceline AS place FROM pg_file_settings f WHERE lower(f.name) = s.name ORDER BY seqno DESC LIMIT 1) f ON true
         WHERE s.name IN ('recovery_target', 'recovery_target_time', 'recovery_target_xid', 'recovery_target_lsn', 'recovery_target_name')
           AND s.setting || coalesce(f.setting, '') <> ''
+        """;
+
+    // The server reads the file, with what it includes. Its rows come in the order in which they count, and a line's network may have bits beyond its mask.
+    private const string AccessSql = """
+        SELECT coalesce(json_agg(json_build_array(type, database, user_name, CASE WHEN netmask IS NULL THEN address
+          ELSE host(address::inet & netmask::inet) || '/' || masklen(inet_merge(netmask::inet | ~netmask::inet, netmask::inet)) END, auth_method = 'reject')), '[]')::text
+        FROM pg_hba_file_rules WHERE error IS NULL AND type <> 'local'
         """;
 
     private readonly ConcurrentDictionary<(string Node, string Host, int Port), Lazy<PostgresConnection>> _servers = new();
@@ -68,7 +77,8 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
                 StandbyDelay = int.Parse(words[3], CultureInfo.InvariantCulture) is >= 0 and var delay ? TimeSpan.FromMilliseconds(delay) : null,
                 FullPageWrites = words[4] == "on",
                 MissingRights = await AgentRights.ReadMissingAsync(Server(node), budget, cancellationToken).ConfigureAwait(false),
-                RecoveryTargets = await ReadRecoveryTargetsAsync(node, budget, cancellationToken).ConfigureAwait(false),
+                RecoveryTargets = (await AskIfAllowedAsync(node, RecoveryTargetsSql, budget, cancellationToken).ConfigureAwait(false))?.Split('\n') ?? [],
+                Access = await AskIfAllowedAsync(node, AccessSql, budget, cancellationToken).ConfigureAwait(false) is { } lines ? [.. JsonElement.Parse(lines).EnumerateArray().Select(ToLine)] : null,
             };
         }
         catch (Exception e) when (IsSilence(e))
@@ -86,17 +96,21 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
         }
     }
 
-    private async Task<IReadOnlyList<string>> ReadRecoveryTargetsAsync(NodeConfig node, TimeSpan budget, CancellationToken cancellationToken)
+    private async Task<string?> AskIfAllowedAsync(NodeConfig node, string sql, TimeSpan budget, CancellationToken cancellationToken)
     {
         try
         {
-            return (await Server(node).ScalarAsync(RecoveryTargetsSql, budget, cancellationToken).ConfigureAwait(false))?.Split('\n') ?? [];
+            return await Server(node).ScalarAsync(sql, budget, cancellationToken).ConfigureAwait(false);
         }
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
         {
-            return [];
+            return null;
         }
     }
+
+    private static HbaLine ToLine(JsonElement row) => new(row[0].GetString()!, Texts(row[1]), Texts(row[2]), row[3].GetString()!, row[4].GetBoolean());
+
+    private static string[] Texts(JsonElement array) => [.. array.EnumerateArray().Select(e => e.GetString()!)];
 
     private static bool IsSilence(Exception e) => e is NpgsqlException or TimeoutException or SocketException or IOException;
 

@@ -1,3 +1,4 @@
+using System.Net;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Topology;
@@ -35,6 +36,9 @@ internal sealed record CheckupFacts
 
     /// <summary>Of each server that let this caller ask, its settings.</summary>
     public IReadOnlyDictionary<string, ServerSettings> Settings { get; init; } = new Dictionary<string, ServerSettings>();
+
+    /// <summary>What this machine finds for <see cref="PoolerAccess.Hosts"/>; no address for a host that it does not know.</summary>
+    public IReadOnlyDictionary<string, IReadOnlyList<IPAddress>> Addresses { get; init; } = new Dictionary<string, IReadOnlyList<IPAddress>>();
 
     /// <summary>The configuration's secrets and logs that every user of this machine can read.</summary>
     public IReadOnlyList<string> OpenFiles { get; init; } = [];

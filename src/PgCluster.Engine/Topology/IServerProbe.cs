@@ -1,4 +1,5 @@
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Health;
 
 namespace PgCluster.Engine.Topology;
 
@@ -31,6 +32,9 @@ internal sealed record ServerSettings(bool WalLogHints, bool DataChecksums, Time
 
     /// <summary>What the agents' role lacks there, as somebody would grant it; nothing for a superuser.</summary>
     public IReadOnlyList<string> MissingRights { get; init; } = [];
+
+    /// <summary>Its pg_hba.conf; null where the agents' role may not read it.</summary>
+    public IReadOnlyList<HbaLine>? Access { get; init; }
 
     /// <summary>True when pg_rewind can work on it.</summary>
     public bool CanBeRewound => WalLogHints || DataChecksums;

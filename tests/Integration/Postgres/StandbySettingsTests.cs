@@ -67,6 +67,27 @@ public sealed class StandbySettingsTests : IAsyncDisposable
         await _lab.CatchesUpAsync("pg02", "pg01", StreamingLab.Content);
     }
 
+    [Fact]
+    public async Task The_lines_of_pg_hba_conf_are_read_in_their_order_however_their_addresses_are_written()
+    {
+        await _lab.StartAsync("", "pg01");
+        var file = Path.Combine(_lab.Options("pg01").DataDirectory, "pg_hba.conf");
+        await File.WriteAllTextAsync(file, """
+            local all all trust
+            hostnossl shop,"two words" app,+staff 10.1.2.3/20 reject
+            host all all 10.9.0.0 255.255.0.0 md5
+            host all all fd00::5/64 md5
+            host all all 0.0.0.0/0 md5
+            host all all ::1/128 md5
+            host all all 10.0.0.1/32 no-such-method
+            host replication all samenet md5
+            """, Token);
+
+        Assert.Equal(
+            ["hostnossl shop|two words app|+staff 10.1.0.0/20 True", "host all all 10.9.0.0/16 False", "host all all fd00::/64 False", "host all all 0.0.0.0/0 False", "host all all ::1/128 False", "host replication all samenet False"],
+            (await SettingsAsync("pg01")).Access!.Select(l => $"{l.Type} {string.Join('|', l.Databases)} {string.Join('|', l.Users)} {l.Address} {l.Rejects}"));
+    }
+
     /// <summary>It replays what its primary commits, and is its standby still.</summary>
     private async Task StaysAsync(string standby, string primary)
     {

@@ -23,7 +23,7 @@ public sealed class CheckupTests
         Poolers = [Pooler(Settings)],
     };
 
-    private static readonly CheckupFacts Sound = new()
+    internal static readonly CheckupFacts Sound = new()
     {
         Config = Config,
         View = View,

@@ -1,0 +1,26 @@
+using System.Net;
+using System.Net.Sockets;
+
+namespace PgCluster.Adapters;
+
+/// <summary>The addresses of hosts, as this machine finds them.</summary>
+internal static class HostAddresses
+{
+    /// <summary>Looks all of them up at once. A host that is not found within the budget has no address.</summary>
+    public static async Task<IReadOnlyDictionary<string, IReadOnlyList<IPAddress>>> FindAsync(IEnumerable<string> hosts, TimeSpan budget, TimeProvider time, CancellationToken cancellationToken)
+    {
+        return (await Task.WhenAll(hosts.Select(FindOneAsync)).ConfigureAwait(false)).ToDictionary(StringComparer.Ordinal);
+
+        async Task<KeyValuePair<string, IReadOnlyList<IPAddress>>> FindOneAsync(string host)
+        {
+            try
+            {
+                return new(host, await Dns.GetHostAddressesAsync(host, cancellationToken).WaitAsync(budget, time, cancellationToken).ConfigureAwait(false));
+            }
+            catch (Exception e) when (e is SocketException or TimeoutException or ArgumentException)
+            {
+                return new(host, []);
+            }
+        }
+    }
+}
