@@ -35,6 +35,9 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     private static readonly TimeSpan ToFinish = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(20);
 
+    // Whoever connects waits meanwhile.
+    private static readonly TimeSpan BetweenLastLooks = TimeSpan.FromMilliseconds(1);
+
     // HTTP/2's REFUSED_STREAM: nothing was done with the request, and its client asks again over another connection by itself.
     private const int Http2Refused = 0x7;
 
@@ -181,7 +184,15 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     }
 
     /// <summary>Has all that it needs to serve when this returns, and accepts nobody before <see cref="Open"/>: what cannot work shows while the process before this one is still at work.</summary>
-    public Task StartAsync() => App.StartAsync(CancellationToken.None);
+    public async Task StartAsync()
+    {
+        await App.StartAsync(CancellationToken.None).ConfigureAwait(false);
+        if (_sockets.Count > 0)
+        {
+            // The native program's first stack trace sorts the names of all methods, for 30 ms. An accept that is broken off makes one, just when nobody else accepts.
+            _ = Environment.StackTrace;
+        }
+    }
 
     /// <summary>Accepts from now on, first of all those who have waited.</summary>
     public void Open()
@@ -265,7 +276,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
         using var toFinish = new CancellationTokenSource(ToFinish, _time);
         while (!_running.IsEmpty && !toFinish.IsCancellationRequested)
         {
-            await Task.Delay(BetweenLooks, _time, toFinish.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(BetweenLastLooks, _time, toFinish.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
