@@ -4,6 +4,7 @@ using PgCluster.Bench;
 using PgCluster.Client;
 using PgCluster.Playground.Hosts;
 using PgCluster.Playground.Pacemaker;
+using PgCluster.Tests.Integration.Fixtures;
 
 // The clients' write gap of a planned failover under Pacemaker, ours beside the floor: crm_resource --move by hand on the same cluster, whose agents and proxies lead the poolers to the new
 // primary then too. Rounds alternate; after each everything is as before it.
@@ -23,7 +24,7 @@ try
 {
     BenchOutput.Progress("making three hosts with Pacemaker");
     await network.ConnectAsync(token);
-    var hosts = new PacemakerHosts(network, new PacemakerHostsOptions { Agents = true });
+    var hosts = new PacemakerHosts(network, new PacemakerHostsOptions { Agents = true, AgentExecutable = TestAgent.Path });
     await hosts.StartAsync(null, token);
     await using var cluster = ClusterConnection.Open(hosts.ConfigFile);
     for (var i = 0; i < arguments["rounds"]; i++)
