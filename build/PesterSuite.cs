@@ -5,35 +5,36 @@ namespace PgCluster.Build;
 /// <summary>Runs the Pester files against the packed module, each in the same PowerShell and with a result of its own.</summary>
 sealed class PesterSuite(Repository repository, string? pwsh, TextWriter log)
 {
-    const string Name = "pester";
+    /// <summary>All files there are.</summary>
+    public IEnumerable<string> Files => Directory.EnumerateFiles(repository.Path("tests", "Pester"), "*.Tests.ps1").Order(StringComparer.Ordinal);
 
-    /// <summary>Runs the selected files; null when there are none.</summary>
-    /// <param name="selection">Which tests.</param>
+    /// <summary>Runs files; null when there are none.</summary>
+    /// <param name="name">What the result and its report are called.</param>
+    /// <param name="files">Which of <see cref="Files"/>.</param>
     /// <param name="budget">After that it is ended, and the files that are done count.</param>
     /// <param name="cancellationToken">Ends it.</param>
-    public async Task<SuiteResult?> RunAsync(TestSelection selection, TimeSpan budget, CancellationToken cancellationToken)
+    public async Task<SuiteResult?> RunAsync(string name, IReadOnlyList<string> files, TimeSpan budget, CancellationToken cancellationToken)
     {
-        var files = selection.ForPester(Directory.EnumerateFiles(repository.Path("tests", "Pester"), "*.Tests.ps1").Order(StringComparer.Ordinal)).ToList();
         if (files.Count == 0)
         {
             return null;
         }
 
-        log.WriteLine($"== {Name}");
+        log.WriteLine($"== {name}");
         if (pwsh is null)
         {
-            return new SuiteResult(Name, 0, 0, files.Count) { NotRun = [.. files.Select(f => new NotRun(Path.GetFileName(f), "there is no PowerShell 7.6 or newer"))] };
+            return new SuiteResult(name, 0, 0, files.Count) { NotRun = [.. files.Select(f => new NotRun(Path.GetFileName(f), "there is no PowerShell 7.6 or newer"))] };
         }
 
-        return await RunAsync(pwsh, files, budget, cancellationToken) with
+        return await RunAsync(pwsh, name, files, budget, cancellationToken) with
         {
-            Repeat = failed => RunAsync(pwsh, files.Where(f => failed.Contains(Path.GetFileName(f))), budget, cancellationToken),
+            Repeat = failed => RunAsync(pwsh, name, files.Where(f => failed.Contains(Path.GetFileName(f))), budget, cancellationToken),
         };
     }
 
-    async Task<SuiteResult> RunAsync(string program, IEnumerable<string> files, TimeSpan budget, CancellationToken cancellationToken)
+    async Task<SuiteResult> RunAsync(string program, string name, IEnumerable<string> files, TimeSpan budget, CancellationToken cancellationToken)
     {
-        var report = repository.Path("artifacts", "test-results", Name + ".json");
+        var report = repository.Path("artifacts", "test-results", name + ".json");
         Directory.CreateDirectory(Path.GetDirectoryName(report)!);
         File.Delete(report);
         var exit = await Tool.RunAsync(
@@ -43,7 +44,7 @@ sealed class PesterSuite(Repository repository, string? pwsh, TextWriter log)
                 "-Pester", Repository.Pester, "-ModulePath", repository.ModulePath, "-Report", report, "-List", string.Join(Path.PathSeparator, files),
             ],
             log, budget, cancellationToken, new Dictionary<string, string> { ["DOTNET_TieredPGO"] = "0" });
-        var result = File.Exists(report) ? SuiteResult.FromPester(Name, await File.ReadAllLinesAsync(report, cancellationToken)) : new SuiteResult(Name, 0, 0, 0);
+        var result = File.Exists(report) ? SuiteResult.FromPester(name, await File.ReadAllLinesAsync(report, cancellationToken)) : new SuiteResult(name, 0, 0, 0);
         return exit switch
         {
             null => result.And(string.Create(CultureInfo.InvariantCulture, $"did not finish within {budget.TotalMinutes} minutes")),

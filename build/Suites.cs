@@ -12,7 +12,7 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
     {
         TestDepth.Quick => (TimeSpan.FromMinutes(8), TimeSpan.FromMinutes(25), TimeSpan.FromMinutes(15)),
         TestDepth.Soak => (TimeSpan.FromHours(3), TimeSpan.FromHours(8), TimeSpan.FromHours(1)),
-        _ => (TimeSpan.FromMinutes(10), TimeSpan.FromMinutes(75), TimeSpan.FromMinutes(30)),
+        _ => (TimeSpan.FromMinutes(10), TimeSpan.FromMinutes(75), TimeSpan.FromMinutes(45)),
     };
 
     /// <summary>True when tests ran and none failed.</summary>
@@ -32,17 +32,16 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
         var environment = EnvironmentWith(await compiling);
         ModulePackage.Write(await new Packer(repository, log).PackAsync(cancellationToken, quickly: isHurried), repository.Packages);
 
-        // The quick tests mostly wait for their servers. The others load the machine, or need it quiet.
-        var integration = new XunitSuite(repository, log).RunAsync("Integration", selection, Budgets.Integration, environment, cancellationToken);
-        if (selection is not { Depth: TestDepth.Quick, Areas.Count: 0 })
-        {
-            await integration;
-        }
-
+        // Both suites wait for their servers much of the time. But this machine can be connected to one network of Pacemaker's hosts only.
+        var pester = new PesterSuite(repository, pwsh, log);
+        var files = selection.ForPester(pester.Files).ToLookup(f => TestAreas.OfPester(f).Area == "Pacemaker");
         SuiteResult?[] results =
         [
             unit,
-            .. await Task.WhenAll(integration, new PesterSuite(repository, pwsh, log).RunAsync(selection, Budgets.Pester, cancellationToken)),
+            .. await Task.WhenAll(
+                new XunitSuite(repository, log).RunAsync("Integration", selection, Budgets.Integration, environment, cancellationToken),
+                pester.RunAsync("pester", [.. files[false]], Budgets.Pester, cancellationToken)),
+            await pester.RunAsync("pester-pacemaker", [.. files[true]], Budgets.Pester, cancellationToken),
             selection.Depth == TestDepth.All ? await new BenchRound(repository, environment, log).RunAsync(cancellationToken) : null,
         ];
         var settled = new List<SuiteResult>();

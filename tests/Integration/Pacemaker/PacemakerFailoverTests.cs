@@ -11,14 +11,16 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    [Fact]
-    public async Task Ten_failovers_under_sixteen_writers_go_unnoticed_and_leave_nothing()
+    [Theory]
+    [InlineData(3)]
+    [InlineData(10, Traits = ["Run", "soak"])]
+    public async Task Failovers_under_sixteen_writers_go_unnoticed_and_leave_nothing(int failovers)
     {
         await cluster.WaitUntilSoundAsync();
 
         // They rest between commits: Pacemaker's scripts share two cores with them here, and what is looked for is an error, not a load.
         await using var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = cluster.ClientUri, Writers = 16, PauseBetweenCommits = TimeSpan.FromMilliseconds(50) }, Token);
-        for (var i = 0; i < 10; i++)
+        for (var i = 0; i < failovers; i++)
         {
             var from = await cluster.PrimaryAsync();
             var synchronous = (await cluster.Cluster.GetNodesAsync(Token)).Single(n => n.SyncState == SyncState.Sync).Name;
