@@ -29,8 +29,13 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
         var compiling = isHurried ? native.FindAsync(cancellationToken) : native.GetAsync(cancellationToken);
         var unit = await new XunitSuite(repository, log).RunAsync("Unit", selection, Budgets.Unit, new Dictionary<string, string>(), cancellationToken);
 
-        var environment = EnvironmentWith(await compiling);
+        var agent = await compiling;
+        var environment = EnvironmentWith(agent);
         ModulePackage.Write(await new Packer(repository, log).PackAsync(cancellationToken, quickly: isHurried), repository.Packages);
+        if (agent is not null && (selection.Depth == TestDepth.All || selection.Areas.Contains("Install")))
+        {
+            await new DebianPackage(repository, log).BuildAsync(agent, cancellationToken);
+        }
 
         // Both suites wait for their servers much of the time. But this machine can be connected to one network of Pacemaker's hosts only.
         var pester = new PesterSuite(repository, pwsh, log);

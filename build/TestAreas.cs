@@ -60,6 +60,7 @@ static class TestAreas
         ["Cmdlets"] = ("Module", true),
         ["Conventions"] = ("Module", true),
         ["Daemons"] = ("Upgrade", true),
+        ["Debian"] = ("Install", false),
         ["Examples"] = ("Module", false),
         ["FirstCluster"] = ("Install", false),
         ["Help"] = ("Module", true),

@@ -1,0 +1,35 @@
+# The agent's package for Debian and Ubuntu, unpacked: installing it would change this machine. There is none without the native agent.
+
+BeforeDiscovery {
+    $possible = Test-Path ([IO.Path]::Combine($PSScriptRoot, '..', '..', 'artifacts', 'packages', 'pgcluster_*.deb'))
+}
+
+Describe 'The package of the agent' -Skip:(-not $possible) {
+    BeforeAll {
+        . (Join-Path $PSScriptRoot 'Common.ps1')
+        $version = Split-Path (Split-Path (Get-PackedModule)) -Leaf
+        $root = Join-Path $TestDrive 'root'
+        dpkg-deb --extract (Get-Item "$Repository/artifacts/packages/pgcluster_${version}_*.deb") $root
+    }
+
+    It 'has a program that runs without .NET, and its man page' {
+        env --ignore-environment DOTNET_ROOT=/nowhere "$root/usr/bin/pgcluster" --version | Should -Match "^$([regex]::Escape($version))"
+        (Get-ChildItem "$root/usr/lib/pgcluster").Name | Should -Be 'pgcluster'
+        gzip --decompress --stdout "$root/usr/share/man/man1/pgcluster.1.gz" | Should -Contain '.SH NAME'
+    }
+
+    It 'has units that systemd accepts' -Skip:(-not (Get-Command systemd-analyze -ErrorAction Ignore)) {
+        $units = foreach ($unit in Get-ChildItem "$root/lib/systemd/system") {
+            (Get-Content -Raw $unit).Replace('=/usr/lib/pgcluster/', "=$root/usr/lib/pgcluster/") | Set-Content $unit
+            $unit.FullName
+        }
+
+        $units.Count | Should -Be 3
+        systemd-analyze verify --man=no @units 2>&1 | Where-Object { "$_" -match 'pgcluster' } | Should -BeNullOrEmpty
+        $LASTEXITCODE | Should -Be 0
+    }
+
+    It 'starts no agent before the data are mounted' {
+        Get-Content "$root/lib/systemd/system/pgcluster-supervise.service" | Should -Contain 'RequiresMountsFor=/var/lib/postgresql /var/lib/pgsql'
+    }
+}
