@@ -260,6 +260,7 @@ internal sealed class EtcdStore : IClusterStore
             return new StoreEndpointHealth(endpoint.Name, status.Leader != 0, isLeader, status.Version, status.Leader == 0 ? "knows no leader" : "")
             {
                 IsFull = status.Errors.Any(e => e.Contains("NOSPACE", StringComparison.Ordinal)),
+                IsLearner = status.IsLearner,
                 Size = status.DbSize,
                 Quota = status.DbSizeQuota,
             };

@@ -193,7 +193,8 @@ internal static class FailoverChecks
         if (target is null)
         {
             return new("Target", CheckStatus.Failed,
-                string.Join("; ", candidates.Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}")), "repair one of these nodes", Reason.NoEligibleCandidate);
+                string.Join("; ", candidates.Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}")),
+                "remove the cause on one of these nodes; Repair-PgClusterNode helps one that does not replicate", Reason.NoEligibleCandidate);
         }
 
         var verdict = candidates.FirstOrDefault(c => c.Node == target);

@@ -52,6 +52,12 @@ internal static class Checkup
         {
             yield return new("StoreEndpoint", CheckStatus.Warning, $"{endpoint.Endpoint}: {endpoint.Detail}", "bring this member back: the next loss may cost the quorum", Reason.StoreUnavailable);
         }
+
+        foreach (var endpoint in store.Endpoints.Where(e => e is { Healthy: true, IsLearner: true }))
+        {
+            yield return new("StoreEndpoint", CheckStatus.Warning, $"{endpoint.Endpoint} is a learner: it does not count for etcd's majority, and serves nobody",
+                "etcdctl member promote, when it has caught up", Reason.StoreUnavailable);
+        }
     }
 
     private static IEnumerable<PreflightCheck> Agents(ClusterView view)
@@ -173,7 +179,7 @@ internal static class Checkup
         {
             yield return new("Consensus", CheckStatus.Failed,
                 string.Create(CultureInfo.InvariantCulture, $"{consensus.Present.Count} of {consensus.Voters.Count} observers speak, {consensus.Needed} are needed"),
-                "start the agents, or see Get-PgQuorum for who is missing", Reason.NoQuorum);
+                facts.View.Store.Endpoints.Any(e => e.IsFull) ? "make room in etcd first: the observers cannot write" : "start the agents, or see Get-PgQuorum for who is missing", Reason.NoQuorum);
         }
 
         var sick = consensus.Verdicts.Where(v => !v.IsHealthy).ToArray();

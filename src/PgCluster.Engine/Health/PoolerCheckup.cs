@@ -19,7 +19,7 @@ internal static class PoolerCheckup
         foreach (var silent in poolers.Where(p => p.Settings is null))
         {
             yield return new("PoolerSettings", CheckStatus.Warning, $"the settings of pooler {silent.Name} are not known{(silent.Evidence.Length > 0 ? $": {silent.Evidence}" : "")}",
-                "start it and its keeper, of this version: a planned failover has to pause it", Reason.PoolerUnreachable);
+                silent.ShutsDown ? "wait until its last client has left, then start it again" : "start it and its keeper, of this version: a planned failover has to pause it", Reason.PoolerUnreachable);
         }
 
         if (facts.View.Redirect?.InForce is { InCluster: false } away)

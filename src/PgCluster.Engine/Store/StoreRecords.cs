@@ -111,6 +111,9 @@ internal sealed record StoreEndpointHealth(string Endpoint, bool Healthy, bool I
     /// <summary>True when it takes no more writes until somebody makes room.</summary>
     public bool IsFull { get; init; }
 
+    /// <summary>True for a member that only copies the others: it has no vote, and answers no request for a key.</summary>
+    public bool IsLearner { get; init; }
+
     /// <summary>What its data take on its disk, in bytes.</summary>
     public long Size { get; init; }
 

@@ -26,6 +26,23 @@ public sealed class EtcdClusterTests
     }
 
     [Fact]
+    public async Task A_learner_as_the_first_endpoint_is_named_and_passed_over()
+    {
+        await using var server = await EtcdServer.StartAsync();
+        await using var learner = await server.AddLearnerAsync();
+        var options = server.ClientOptions() with { Endpoints = [learner.ClientUrl, server.Members[0].ClientUrl] };
+        await using (var looking = new EtcdStore(options, TimeProvider.System, NullLogger<EtcdStore>.Instance))
+        {
+            await Poll.UntilAsync("the learner is named", async () => (await looking.GetHealthAsync(Token)).Endpoints is [{ Healthy: true, IsLearner: true }, { IsLearner: false }]);
+        }
+
+        await using var store = new EtcdStore(options, TimeProvider.System, NullLogger<EtcdStore>.Instance);
+        Assert.Null(await store.GetAsync("/k", Token));
+        await store.PutAsync("/k", "v", null, Token);
+        Assert.Equal("v", (await store.GetAsync("/k", Token))!.Value);
+    }
+
+    [Fact]
     [Trait("Run", "all")]
     public async Task Writes_go_on_while_the_leader_is_frozen_and_after_it_thaws()
     {

@@ -72,6 +72,16 @@ public sealed class EtcdServer : IAsyncDisposable
         }
     }
 
+    /// <summary>Starts one more member, as a learner; whoever calls this ends it.</summary>
+    public async Task<EtcdMember> AddLearnerAsync()
+    {
+        var address = NewAddress();
+        var learner = new EtcdMember(_directory, "learner", address, FreePorts(address, 3), Options.Certificates);
+        await ControlAsync("member", "add", learner.Name, "--learner", "--peer-urls", learner.PeerUrl.GetLeftPart(UriPartial.Authority));
+        learner.Start([.. Members, learner], ["--initial-cluster-state", "existing"]);
+        return learner;
+    }
+
     /// <summary>An address in 127/8 that nobody else is likely to use.</summary>
     public static IPAddress NewAddress() => new([127, .. Enumerable.Range(0, 3).Select(_ => (byte)Random.Shared.Next(1, 255))]);
 

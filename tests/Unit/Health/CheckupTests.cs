@@ -53,6 +53,9 @@ public sealed class CheckupTests
     {
         { "StoreQuorum", CheckStatus.Failed, Sound with { View = View with { Store = new StoreHealth(false, 0, []) } } },
         { "StoreEndpoint", CheckStatus.Warning, Sound with { View = View with { Store = View.Store with { Endpoints = [new("http://a", false, false, "", "gone")] } } } },
+        { "StoreEndpoint", CheckStatus.Warning, WithMember(View.Store.Endpoints[1] with { IsLearner = true }) },
+        { "StoreSpace", CheckStatus.Warning, WithMember(View.Store.Endpoints[1] with { Size = 81 << 20, Quota = 100 << 20 }) },
+        { "Collations", CheckStatus.Failed, WithNodes(View.Nodes[0], View.Nodes[1] with { Postgres = View.Nodes[1].Postgres! with { OtherCollations = ["shop"] } }) },
         { "AgentAnswers", CheckStatus.Failed, WithNodes(View.Nodes[0], View.Nodes[1] with { Postgres = null }) },
         { "NodeAddress", CheckStatus.Warning, WithNodes(View.Nodes[0], View.Nodes[1] with { Address = "elsewhere:5432" }) },
         { "OnePrimary", CheckStatus.Failed, WithNodes(View.Nodes[1]) },
@@ -127,6 +130,16 @@ public sealed class CheckupTests
     }
 
     [Fact]
+    public void Nobody_is_told_to_start_what_runs()
+    {
+        var full = WithMember(View.Store.Endpoints[1] with { IsFull = true }) with { Consensus = Agreed(HealthState.Healthy) with { Present = [] } };
+        Assert.StartsWith("make room in etcd", Checkup.Run(full).Single(c => c is { Name: "Consensus", Status: CheckStatus.Failed }).Remedy, StringComparison.Ordinal);
+
+        var draining = WithPooler(Changed(p => p with { Settings = null, ShutsDown = true }));
+        Assert.StartsWith("wait until its last client", Checkup.Run(draining).Single(c => c.Name == "PoolerSettings").Remedy, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_leader_is_asked_for_only_where_the_agents_elect() =>
         Assert.DoesNotContain(Checkup.Run(Sound with { Leader = null, Config = Config with { Manager = ClusterManager.Pacemaker } }), c => c.Name == "OneLeader");
 
@@ -138,6 +151,8 @@ public sealed class CheckupTests
     public void What_no_pooler_limits_and_what_one_does_not_say_is_no_fault() => Assert.All(
         Checkup.Run(WithPooler(Pooler(new PoolerSettings { QueryWaitTimeoutSeconds = 0 }), Pooler(Settings with { QueryWaitTimeoutSeconds = 25.1, QueryTimeoutSeconds = 25.1, ServerLoginRetrySeconds = 1 }))),
         c => Assert.Equal((c.Name, CheckStatus.Passed), (c.Name, c.Status)));
+
+    private static CheckupFacts WithMember(StoreEndpointHealth member) => Sound with { View = View with { Store = View.Store with { Endpoints = [View.Store.Endpoints[0], member] } } };
 
     private static CheckupFacts WithPooler(params PoolerObservation[] poolers) => Sound with { View = View with { Poolers = poolers } };
 
