@@ -26,6 +26,8 @@ public sealed class EtcdAuthTests
             Assert.NotNull(await store.GetLockAsync("/lock/", Token));
         }
 
+        Assert.True(Assert.Single((await store.GetHealthAsync(Token)).Endpoints).Healthy);
+
         await using var elsewhere = Connect(server, "/other");
         foreach (var call in new Func<Task>[]
                  {

@@ -59,6 +59,27 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
             (await console.LookAsync(Token)).Counts.Settings! with { TransactionTimeoutSeconds = null });
     }
 
+    [Fact]
+    public async Task The_connections_that_it_may_open_are_those_of_its_pools_up_to_each_databases_limit()
+    {
+        await using var bouncer = await PgBouncerServer.StartAsync(
+            postgres, databases: "app = host=127.0.0.1 port={0} dbname=postgres pool_size=7 reserve_pool=2\nsmall = host=127.0.0.1 port={0} dbname=postgres pool_size=30 max_db_connections=4");
+        await using var console = bouncer.Console();
+
+        Assert.Equal(7 + 2 + 4, (await console.LookAsync(Token)).MostServers);
+    }
+
+    [Fact]
+    public async Task The_limit_of_transactions_is_read_where_there_is_one()
+    {
+        PgBouncerServer.Needs(25, "has no transaction_timeout");
+        await using var bouncer = await PgBouncerServer.StartAsync(postgres);
+        await using var console = bouncer.Console();
+        await SetAsync(bouncer, "transaction_timeout = 12");
+
+        Assert.Equal(12, (await console.LookAsync(Token)).Counts.Settings!.TransactionTimeoutSeconds);
+    }
+
     /// <summary>What the checkup warns of: a query that is short enough is given up because its client had to wait before.</summary>
     [Theory]
     [Trait("Run", "all")]

@@ -29,6 +29,10 @@ public sealed class RejoinTests : IAsyncDisposable
         await _lab["pg01"].KillAsync(Token);
         var ownFiles = StreamingLab.OwnFiles(data);
 
+        // As a crash leaves it where unix_socket_directories names the data directory.
+        using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+        socket.Bind(new UnixDomainSocketEndPoint(Path.Combine(data, ".s.PGSQL.5432")));
+
         var situation = await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token);
         var plan = RejoinRule.Decide(situation, All);
         Assert.Equal((RejoinMethod.Rewind, fork, 1), (plan.Method, plan.Fork!.Value, plan.DiscardedTimeline!.Value));

@@ -68,6 +68,38 @@ public sealed class StandbySettingsTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Run", "all")]
+    public async Task A_new_copy_gets_the_limits_that_its_primary_has()
+    {
+        await _lab.StartAsync("", "pg01", "pg02");
+        await _lab["pg02"].StopAsync(ShutdownMode.Fast, Token);
+        await _lab.QueryAsync("pg01", "ALTER SYSTEM SET max_connections = 130");
+        await _lab["pg01"].StopAsync(ShutdownMode.Fast, Token);
+        await _lab["pg01"].StartAsync(Token);
+
+        await _lab["pg02"].CloneAsync(_lab.Address("pg01"), false, null, Token);
+
+        await _lab.StreamsAsync("pg02");
+        Assert.Equal("130", await _lab.QueryAsync("pg02", "SHOW max_connections"));
+    }
+
+    [Fact]
+    public async Task A_database_that_was_built_on_another_collation_is_named_and_so_is_a_server_without_full_pages()
+    {
+        await _lab.StartAsync("full_page_writes = off", "pg01");
+        Assert.False((await SettingsAsync("pg01")).FullPageWrites);
+        Assert.SkipWhen(PostgresBinaries.ReadMajor(_lab.Options("pg01").DataDirectory) < 15, "PostgreSQL 14 does not record a database's collation");
+        await _lab.QueryAsync("pg01", "CREATE DATABASE here TEMPLATE template0 ENCODING UTF8 LOCALE_PROVIDER icu ICU_LOCALE 'de'");
+        await _lab.QueryAsync("pg01", "CREATE DATABASE elsewhere TEMPLATE template0 ENCODING UTF8 LOCALE_PROVIDER icu ICU_LOCALE 'de' COLLATION_VERSION '1.0'");
+
+        // A new postmaster is asked at once.
+        await _lab["pg01"].StopAsync(ShutdownMode.Fast, Token);
+        await _lab["pg01"].StartAsync(Token);
+
+        Assert.Equal(["elsewhere"], (await _lab["pg01"].ProbeAsync(Token)).OtherCollations);
+    }
+
+    [Fact]
     public async Task The_lines_of_pg_hba_conf_are_read_in_their_order_however_their_addresses_are_written()
     {
         await _lab.StartAsync("", "pg01");

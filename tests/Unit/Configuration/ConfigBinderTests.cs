@@ -113,6 +113,8 @@ public sealed class ConfigBinderTests
     [InlineData("failover", "max_archive_backlog = '3'", "failover.max_archive_backlog is \"3\"; expected an integer from 0 to 2147483647")]
     [InlineData("failover", "max_archive_backlog = 2147483648", "expected an integer from 0 to 2147483647")]
     [InlineData("etcd", "endpoints = 'http://a:1'", "etcd.endpoints is \"http://a:1\"; expected one or more different URLs")]
+    [InlineData("etcd", "keep_alive_time = '500ms'", "from 1s")]
+    [InlineData("etcd", "keep_alive_timeout = '500ms'", "from 1s")]
     [InlineData("etcd", "endpoints = []", "etcd.endpoints is an array; expected one or more")]
     [InlineData("etcd", "endpoints = [1]", "etcd.endpoints is an array")]
     [InlineData("etcd", "endpoints = ['a:2379']", "expected one or more different URLs")]

@@ -90,6 +90,7 @@ public sealed class EtcdRulesTests
     [InlineData(StatusCode.ResourceExhausted, true, "Final", "etcdserver: mvcc: database space exceeded")]
     [InlineData(StatusCode.FailedPrecondition, true, "Final", "etcdserver: authentication is not enabled")]
     [InlineData(StatusCode.FailedPrecondition, true, "Retry", "etcdserver: rpc not supported for learner")]
+    [InlineData(StatusCode.FailedPrecondition, true, "Retry", "etcdserver: not capable")]
     public void Statuses_say_whether_to_try_again(StatusCode status, bool hasUser, string expected, string detail = "") =>
         Assert.Equal(expected, EtcdErrors.Classify(new RpcException(new Status(status, detail)), hasUser).ToString());
 

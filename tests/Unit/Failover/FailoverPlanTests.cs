@@ -61,6 +61,7 @@ public sealed class FailoverPlanTests
         { "archiver behind", v => Server(v, "pg01", s => s with { ArchiveBacklog = 17 }), Reason.PreflightFailed, "17 WAL segments" },
         { "archiver failing", v => Server(v, "pg01", s => s with { ArchiverFailing = true }), Reason.PreflightFailed, "whose last run failed" },
         { "logical slot", v => Server(v, "pg01", s => s with { Slots = [new ReplicationSlot("sub1", true, true, false)] }), Reason.PreflightFailed, "sub1" },
+        { "target sorts otherwise", v => Server(v, "pg02", s => s with { OtherCollations = ["shop"] }), Reason.TargetNotEligible, "pg02 sorts text otherwise than the one that shop was built on" },
         { "pooler silent", v => Pooler(v, "app", p => p with { State = PoolerState.Unreachable, Evidence = "refused" }), Reason.PoolerUnreachable, "app" },
         { "pooler paused", v => Pooler(v, "app", p => p with { State = PoolerState.Paused }), Reason.PreflightFailed, "app is Paused" },
         { "pooler elsewhere", v => Pooler(v, "app", p => p with { PointsTo = "127.0.0.1:5502" }), Reason.PreflightFailed, "app leads to 127.0.0.1:5502" },

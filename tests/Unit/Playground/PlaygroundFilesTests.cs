@@ -22,6 +22,9 @@ public sealed class PlaygroundFilesTests
     };
 
     [Fact]
+    public void Its_etcd_forgets_old_revisions() => Assert.Contains("--auto-compaction-retention", EtcdArguments.Of(State.Etcd, State.Etcd[0], "data", "token"));
+
+    [Fact]
     public void The_cluster_file_reads_back_with_everything_in_it()
     {
         var directory = Directory.CreateTempSubdirectory();
