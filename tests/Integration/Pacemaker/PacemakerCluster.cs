@@ -69,7 +69,7 @@ public sealed class PacemakerCluster : IAsyncLifetime
     /// <summary>The primary's name.</summary>
     public async Task<string> PrimaryAsync() => (await Cluster.GetNodesAsync(Token)).Single(n => n is { Role: NodeRole.Primary, State: NodeState.Running }).Name;
 
-    /// <summary>Until Pacemaker, agents, poolers and the store agree: one primary, the others stream from it, nothing is left over.</summary>
+    /// <summary>Until Pacemaker, agents, poolers and the store agree: one primary, the others stream from it, one may take over, nothing is left over.</summary>
     public async Task WaitUntilSoundAsync()
     {
         PacemakerLab.SkipUnlessPossible();
@@ -107,6 +107,7 @@ public sealed class PacemakerCluster : IAsyncLifetime
         var cib = await PacemakerHosts.ReadAsync(Hosts.Host(roles.Primary!.Node.Name), Token);
         var nodes = await Cluster.GetNodesAsync(Token);
         var poolers = await Cluster.GetPoolersAsync(Token);
+        var plan = (await Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan;
         var address = Hosts.Host(roles.Primary.Node.Name).Address;
         string[] amiss =
         [
@@ -115,6 +116,9 @@ public sealed class PacemakerCluster : IAsyncLifetime
             .. nodes.Where(n => n.State != NodeState.Running || (n.Name != roles.Primary.Node.Name && n.Upstream != roles.Primary.Node.Name)).Select(n => $"{n.Name} is {n.Role} {n.State} of {n.Upstream}: {n.Evidence}"),
             .. poolers.Where(p => p.State != PoolerState.Active || p.PointsTo != address + ":5432").Select(p => $"{p.Name} is {p.State} and leads to {p.PointsTo}"),
             .. (await Store.GetAsync("/master", Token))?.Value == address ? (string[])[] : ["the store names another"],
+
+            // The agents hear later than one host's Pacemaker which standby is synchronous.
+            .. plan.To is null ? plan.Candidates.Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}") : [],
         ];
         return string.Join("; ", amiss);
     }
