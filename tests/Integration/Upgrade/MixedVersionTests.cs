@@ -65,7 +65,13 @@ public sealed class MixedVersionTests(UpgradeLab lab, ReleasedAgent released) : 
         }
 
         await TakeOverAsync("pg01");
-        await FailOverAsync("pg03");
+
+        // Either standby may have won that election.
+        if (await lab.PrimaryAsync() != "pg03")
+        {
+            await FailOverAsync("pg03");
+        }
+
         await TakeOverAsync("pg03");
     }
 
