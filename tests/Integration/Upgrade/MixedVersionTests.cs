@@ -1,6 +1,7 @@
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Engine.Leadership;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Topology;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Failover;
@@ -97,6 +98,11 @@ public sealed class MixedVersionTests(UpgradeLab lab, ReleasedAgent released) : 
     {
         await using var meter = await lab.StartWritersAsync(8);
         var agent = "agent-" + primary;
+
+        // Just after a promotion the lists of earlier primaries still count, and an election would need this node's vote.
+        await Poll.UntilAsync(
+            "only its own list counts",
+            async () => (await ClusterState.ReadAsync(lab.Store, lab.Config, Token)).Synchronous is { } policy && policy.InForce.All(p => p.Primary == primary));
         await lab.KillAsync(agent);
         lab.Postmaster(primary).Signal(UnixSignal.Kill);
         await Poll.UntilAsync("another one leads", async () => LeaderRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Leader, Token))?.Value)?.Node is { } leader && leader != primary);
