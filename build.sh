@@ -230,6 +230,9 @@ find_pwsh() {
 task=${1:-help}
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
 
+# Compilers and tests end before it pays to profile their code, or to compile anew what was called a few times. The count is hexadecimal.
+export DOTNET_TieredPGO=0 DOTNET_TC_CallCountThreshold=200
+
 # A word too many is said before anything is installed.
 case "$*" in
     demo | 'demo --json' | build | pack | install | 'install --scope '* | clean | test | 'test --all' | 'test --soak' | 'test --changed' | 'test --for '* | 'test --servers '*) ;;

@@ -12,14 +12,14 @@ sealed class BenchRound(Repository repository, IReadOnlyDictionary<string, strin
     // The fault suite is a soak of its own, and one fault shows that it runs.
     static readonly Dictionary<string, string[]> Arguments = new(StringComparer.Ordinal)
     {
-        ["Failover"] = ["--rounds", "1"],
+        ["Failover"] = ["--rounds", "1", "--warmup", "0"],
         ["Faults"] = ["--rounds", "1", "--fault", "postmaster-kill"],
-        ["Handoff"] = [],
-        ["Observation"] = [],
+        ["Handoff"] = ["--rounds", "3"],
+        ["Observation"] = ["--samples", "10", "--calls", "10"],
         ["Pacemaker"] = ["--rounds", "1"],
         ["Roles"] = [],
         ["Switchover"] = ["--scale", "10", "--samples", "1", "--rounds", "1"],
-        ["Unplanned"] = ["--rounds", "1", "--warmup", "5"],
+        ["Unplanned"] = ["--rounds", "1", "--warmup", "2", "--contender", "ours"],
     };
 
     /// <summary>Runs them one after the other.</summary>

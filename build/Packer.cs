@@ -18,6 +18,13 @@ sealed partial class Packer(Repository repository, TextWriter log)
     /// <param name="quickly">Compile nothing: takes the native agent when a current one is there, and else the agent as it was built, which starts slower.</param>
     public async Task<string> PackAsync(CancellationToken cancellationToken, bool quickly = false)
     {
+        await PackCmdletsAsync(cancellationToken);
+        return await AddAgentAsync(quickly, cancellationToken);
+    }
+
+    /// <summary>The first half of <see cref="PackAsync"/>: all but the agent.</summary>
+    public async Task PackCmdletsAsync(CancellationToken cancellationToken)
+    {
         var target = repository.PackedModule;
         if (Directory.Exists(repository.ModulePath))
         {
@@ -47,8 +54,13 @@ sealed partial class Packer(Repository repository, TextWriter log)
         {
             throw new BuildException("the closure of PgCluster.Cmdlets holds System.Management.Automation.dll: PowerShellStandard.Library must be compile-only");
         }
+    }
 
-        var agent = await PackAgentAsync(Path.Combine(bin, "agent"), quickly, cancellationToken);
+    /// <summary>The second half.</summary>
+    public async Task<string> AddAgentAsync(bool quickly, CancellationToken cancellationToken)
+    {
+        var target = repository.PackedModule;
+        var agent = await PackAgentAsync(Path.Combine(target, "bin", "agent"), quickly, cancellationToken);
         log.WriteLine($"packed {Path.GetRelativePath(repository.Root, target)} with {agent}");
         return target;
     }

@@ -3,7 +3,8 @@ using System.Globalization;
 namespace PgCluster.Build;
 
 /// <summary>Runs the Pester files against the packed module, each in the same PowerShell and with a result of its own.</summary>
-sealed class PesterSuite(Repository repository, string? pwsh, TextWriter log)
+/// <param name="isBehind">True when it is not to slow down what runs beside it.</param>
+sealed class PesterSuite(Repository repository, string? pwsh, TextWriter log, bool isBehind = false)
 {
     /// <summary>All files there are.</summary>
     public IEnumerable<string> Files => Directory.EnumerateFiles(repository.Path("tests", "Pester"), "*.Tests.ps1").Order(StringComparer.Ordinal);
@@ -37,10 +38,11 @@ sealed class PesterSuite(Repository repository, string? pwsh, TextWriter log)
         var report = repository.Path("artifacts", "test-results", name + ".json");
         Directory.CreateDirectory(Path.GetDirectoryName(report)!);
         File.Delete(report);
+        var words = isBehind ? Tool.Behind(program) : [program];
         var exit = await Tool.RunAsync(
-            program,
+            words[0],
             [
-                "-NoLogo", "-NoProfile", "-NonInteractive", "-File", repository.Path("build", "Invoke-PesterSuite.ps1"),
+                .. words[1..], "-NoLogo", "-NoProfile", "-NonInteractive", "-File", repository.Path("build", "Invoke-PesterSuite.ps1"),
                 "-Pester", Repository.Pester, "-ModulePath", repository.ModulePath, "-Report", report, "-List", string.Join(Path.PathSeparator, files),
             ],
             log, budget, cancellationToken, new Dictionary<string, string> { ["DOTNET_TieredPGO"] = "0" });

@@ -18,37 +18,49 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
     /// <summary>True when tests ran and none failed.</summary>
     public async Task<bool> RunAsync(CancellationToken cancellationToken)
     {
-        // Compiling leaves half of the processors idle, and the unit tests need no agent. Whoever works on one area does not wait for it after each change.
-        var isHurried = selection.Depth == TestDepth.Areas;
-        var native = new NativeAgent(repository, log);
         if (selection.Servers is { } release)
         {
-            return await RunWithServersAsync(release, isHurried ? await native.FindAsync(cancellationToken) : await native.GetAsync(cancellationToken), cancellationToken);
+            return await RunWithServersAsync(release, await FindAgentAsync(cancellationToken), cancellationToken);
         }
 
-        var compiling = isHurried ? native.FindAsync(cancellationToken) : native.GetAsync(cancellationToken);
-        var unit = await new XunitSuite(repository, log).RunAsync("Unit", selection, Budgets.Unit, new Dictionary<string, string>(), cancellationToken);
+        var packer = new Packer(repository, log);
+        await packer.PackCmdletsAsync(cancellationToken);
+        var ready = PrepareAgentAsync(packer, cancellationToken);
+        var (xunit, pester) = (new XunitSuite(repository, log), new PesterSuite(repository, pwsh, log));
+        var (earlyXunit, earlyPester) = (new XunitSuite(repository, log, isBehind: true), new PesterSuite(repository, pwsh, log, isBehind: true));
 
-        var agent = await compiling;
-        var environment = EnvironmentWith(agent);
-        ModulePackage.Write(await new Packer(repository, log).PackAsync(cancellationToken, quickly: isHurried), repository.Packages);
-        if (agent is not null && (selection.Depth == TestDepth.All || selection.Areas.Contains("Install")))
-        {
-            await new DebianPackage(repository, log).BuildAsync(agent, cancellationToken);
-        }
-
-        // Both suites wait for their servers much of the time. But this machine can be connected to one network of Pacemaker's hosts only.
-        var pester = new PesterSuite(repository, pwsh, log);
+        // The agent's compiler uses one processor, and tests wait for their servers much of the time. So what needs no agent comes first, and three lanes run side by side.
+        // Pacemaker has its own, because this machine can be connected to one network of its hosts only.
+        string[] early = selection.Depth is TestDepth.Quick or TestDepth.All ? [.. TestAreas.WithoutAgent] : [];
+        string[] apart = selection.Depth == TestDepth.All || selection.Areas.Contains("Pacemaker") ? ["Pacemaker"] : [];
         var files = selection.ForPester(pester.Files).ToLookup(f => TestAreas.OfPester(f).Area == "Pacemaker");
+        var lanes = await Task.WhenAll(XunitLaneAsync(), PesterLaneAsync(), PacemakerLaneAsync());
         SuiteResult?[] results =
         [
-            unit,
-            .. await Task.WhenAll(
-                new XunitSuite(repository, log).RunAsync("Integration", selection, Budgets.Integration, environment, cancellationToken),
-                pester.RunAsync("pester", [.. files[false]], Budgets.Pester, cancellationToken)),
-            await pester.RunAsync("pester-pacemaker", [.. files[true]], Budgets.Pester, cancellationToken),
-            selection.Depth == TestDepth.All ? await new BenchRound(repository, environment, log).RunAsync(cancellationToken) : null,
+            .. lanes.SelectMany(lane => lane),
+            selection.Depth == TestDepth.All ? await new BenchRound(repository, await ready, log).RunAsync(cancellationToken) : null,
         ];
+
+        async Task<SuiteResult?[]> XunitLaneAsync() =>
+        [
+            await earlyXunit.RunAsync("unit", "Unit", selection, Budgets.Unit, EnvironmentWith(null), cancellationToken),
+            await earlyXunit.RunAsync("integration-without-agent", "Integration", selection with { Only = early }, Budgets.Integration, EnvironmentWith(null), cancellationToken),
+            await xunit.RunAsync("integration", "Integration", selection with { Without = [.. early, .. apart] }, Budgets.Integration, await ready, cancellationToken),
+        ];
+
+        async Task<SuiteResult?[]> PesterLaneAsync()
+        {
+            var first = await earlyPester.RunAsync("pester-without-agent", [.. files[false].Where(TestAreas.IsWithoutAgent)], Budgets.Pester, cancellationToken);
+            await ready;
+            return [first, await pester.RunAsync("pester", [.. files[false].Where(f => !TestAreas.IsWithoutAgent(f))], Budgets.Pester, cancellationToken)];
+        }
+
+        async Task<SuiteResult?[]> PacemakerLaneAsync() =>
+        [
+            await xunit.RunAsync("integration-pacemaker", "Integration", selection with { Only = apart }, Budgets.Integration, await ready, cancellationToken),
+            await pester.RunAsync("pester-pacemaker", [.. files[true]], Budgets.Pester, cancellationToken),
+        ];
+
         var settled = new List<SuiteResult>();
         foreach (var result in results.OfType<SuiteResult>())
         {
@@ -56,6 +68,24 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
         }
 
         return Report(settled);
+    }
+
+    /// <summary>The native agent; null where there is none. Whoever works on one area does not wait for its compiler after each change.</summary>
+    Task<string?> FindAgentAsync(CancellationToken cancellationToken) => selection.Depth == TestDepth.Areas
+        ? new NativeAgent(repository, log).FindAsync(cancellationToken)
+        : new NativeAgent(repository, log).GetAsync(cancellationToken);
+
+    /// <summary>Completes the module and the packages with the agent; returns the variables of the tests that start it.</summary>
+    async Task<Dictionary<string, string>> PrepareAgentAsync(Packer packer, CancellationToken cancellationToken)
+    {
+        var agent = await FindAgentAsync(cancellationToken);
+        ModulePackage.Write(await packer.AddAgentAsync(quickly: selection.Depth == TestDepth.Areas, cancellationToken), repository.Packages);
+        if (agent is not null && (selection.Depth == TestDepth.All || selection.Areas.Contains("Install")))
+        {
+            await new DebianPackage(repository, log).BuildAsync(agent, cancellationToken);
+        }
+
+        return EnvironmentWith(agent);
     }
 
     /// <summary>What failed in a quick run is run once more, alone: what passes then is named as unstable.</summary>
@@ -74,7 +104,7 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
     // Other servers change nothing for unit tests and cmdlets.
     async Task<bool> RunWithServersAsync(string release, string? agent, CancellationToken cancellationToken)
     {
-        var result = await new XunitSuite(repository, log).RunAsync("Integration", selection, Budgets.Integration, EnvironmentWith(agent), cancellationToken)
+        var result = await new XunitSuite(repository, log).RunAsync("integration", "Integration", selection, Budgets.Integration, EnvironmentWith(agent), cancellationToken)
             ?? throw new BuildException("these areas have no integration tests");
         result = await RepeatAsync(result);
         var isSound = Report([result]);

@@ -80,6 +80,12 @@ static class TestAreas
         ["Watching"] = ("Health", true),
     };
 
+    /// <summary>The folders of tests/Integration that start no agent, and so need not wait for its compiler.</summary>
+    public static IReadOnlyList<string> WithoutAgent { get; } = ["Etcd", "Grpc", "Handoff", "Postgres"];
+
+    /// <summary>The same of a Pester file.</summary>
+    public static bool IsWithoutAgent(string file) => Path.GetFileName(file).Split('.')[0] is "AsyncCmdlet" or "Conventions" or "Help";
+
     /// <summary>The area of a Pester file and whether the quick run has it; one that is not listed is a mistake.</summary>
     public static (string Area, bool IsQuick) OfPester(string file)
     {

@@ -8,6 +8,12 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
     /// <summary>The Debian release whose servers the integration suite runs with, and nothing else runs then; null for those of this machine and all suites.</summary>
     public string? Servers { get; init; }
 
+    /// <summary>For a run that is cut in parts: the areas of this part; null for all but <see cref="Without"/>.</summary>
+    public IReadOnlyList<string>? Only { get; init; }
+
+    /// <summary>The areas that other parts have.</summary>
+    public IReadOnlyList<string> Without { get; init; } = [];
+
     /// <summary>Reads what stands behind <c>test</c>: nothing, --all, --soak, --changed, or --for and areas; before it perhaps --servers and a release.</summary>
     /// <exception cref="BuildException">It is something else, or no such area exists.</exception>
     public static async Task<TestSelection> ParseAsync(IReadOnlyList<string> words, Repository repository, TextWriter log, CancellationToken cancellationToken)
@@ -42,14 +48,22 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
     /// <param name="repository">Has the folders of the areas.</param>
     public IReadOnlyList<string>? ForXunit(string project, Repository repository)
     {
-        List<string> queries = [.. Areas.Where(a => Directory.Exists(repository.Path("tests", project, a))).Select(a => $"/*/PgCluster.Tests.{project}.{a}*/[Run!=soak]")];
-        queries.AddRange(Depth switch
+        var traits = Depth switch
         {
-            TestDepth.Quick => ["/[(Run!=all)&(Run!=soak)]"],
-            TestDepth.All => ["/[Run!=soak]"],
-            TestDepth.Soak => ["/[Run=soak]"],
-            _ => [],
-        });
+            TestDepth.Quick => "[(Run!=all)&(Run!=soak)]",
+            TestDepth.All => "[Run!=soak]",
+            TestDepth.Soak => "[Run=soak]",
+            _ => null,
+        };
+        var whole = Areas.Where(a => Directory.Exists(repository.Path("tests", project, a)) && Only?.Contains(a) != false && !Without.Contains(a));
+        List<string> queries = [.. whole.Select(a => $"/*/{Namespace(a)}/[Run!=soak]")];
+        if (traits is not null)
+        {
+            var others = Without is [var one] ? $"!{Namespace(one)}" : string.Join('&', Without.Select(a => $"(!{Namespace(a)})"));
+            queries.AddRange((Only?.Select(Namespace) ?? [others.Length > 0 ? others : "*"]).Select(namespaces => $"/*/{namespaces}/{traits}"));
+        }
+
+        string Namespace(string area) => $"PgCluster.Tests.{project}.{area}*";
         return queries.Count == 0 ? null : [.. queries.SelectMany(q => (string[])["-filter", q]), .. Depth == TestDepth.Soak ? ["-explicit", "on"] : Array.Empty<string>()];
     }
 

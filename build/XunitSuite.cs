@@ -4,21 +4,22 @@ using System.Xml.Linq;
 namespace PgCluster.Build;
 
 /// <summary>Runs a test project, which is an executable, and reads its report.</summary>
-sealed class XunitSuite(Repository repository, TextWriter log)
+/// <param name="isBehind">True when it is not to slow down what runs beside it.</param>
+sealed class XunitSuite(Repository repository, TextWriter log, bool isBehind = false)
 {
     // A run that is told to stop ends its tests and writes its report.
     static readonly TimeSpan ToReport = TimeSpan.FromSeconds(60);
 
     /// <summary>Runs the selected tests.</summary>
+    /// <param name="name">What the result and its report are called.</param>
     /// <param name="project">Folder below tests/.</param>
     /// <param name="selection">Which tests.</param>
     /// <param name="budget">After that the run is stopped, and what it has done by then counts.</param>
     /// <param name="environment">Variables for the tests.</param>
     /// <param name="cancellationToken">Ends it.</param>
     public async Task<SuiteResult?> RunAsync(
-        string project, TestSelection selection, TimeSpan budget, IReadOnlyDictionary<string, string> environment, CancellationToken cancellationToken)
+        string name, string project, TestSelection selection, TimeSpan budget, IReadOnlyDictionary<string, string> environment, CancellationToken cancellationToken)
     {
-        var name = project.ToLowerInvariant();
         if (selection.ForXunit(project, repository) is not { } filters)
         {
             return null;
@@ -39,9 +40,8 @@ sealed class XunitSuite(Repository repository, TextWriter log)
         File.Delete(report);
         var program = Path.Combine(repository.Output(project), $"PgCluster.Tests.{project}.dll");
         string[] arguments = ["-noLogo", "-noColor", "-result-xml", report, .. filters];
-        var exit = servers is null
-            ? await Tool.RunAsync(program, arguments, log, budget, cancellationToken, environment, ToReport)
-            : await Tool.RunAsync(repository.Path("build", "servers.sh"), [servers, "dotnet", program, .. arguments], log, budget, cancellationToken, environment, ToReport);
+        string[] words = servers is not null ? [repository.Path("build", "servers.sh"), servers, "dotnet", program] : isBehind ? Tool.Behind(program) : [program];
+        var exit = await Tool.RunAsync(words[0], [.. words[1..], .. arguments], log, budget, cancellationToken, environment, ToReport);
         var late = string.Create(CultureInfo.InvariantCulture, $"did not finish within {budget.TotalMinutes} minutes");
         if (!File.Exists(report))
         {

@@ -4,6 +4,7 @@ using PgCluster.Engine.Nodes;
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
 /// <summary>Each rule of the protocol broken once: the search finds what that leads to. Two nodes and every order where that is near, so that the example is the shortest.</summary>
+[Trait("Run", "all")]
 public sealed class BrokenRulesTests(ITestOutputHelper output)
 {
     private static ProtocolSetup Small => new() { Nodes = 2, Standbys = 0, Faults = 1, Commits = 0 };
