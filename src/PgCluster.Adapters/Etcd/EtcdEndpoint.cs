@@ -17,15 +17,15 @@ internal sealed class EtcdEndpoint : IDisposable
     private readonly GrpcChannel _channel;
     private readonly Maintenance.MaintenanceClient _maintenance;
     private readonly TimeProvider _time;
-    private readonly TimeSpan _patience;
+    private readonly TimeSpan _interval;
     private readonly Lock _gate = new();
     private Task _probe = Task.CompletedTask;
-    private long _aliveAt;
+    private bool _wasHeard;
 
     public EtcdEndpoint(Uri address, EtcdOptions options, TimeProvider time)
     {
         _time = time;
-        _patience = options.ProbeInterval;
+        _interval = options.ProbeInterval;
         Name = EtcdOptions.NameOf(address);
         _channel = GrpcConnection.Open(address, options with { MaxReceiveMessageSize = LargestAnswer });
         Keys = new KV.KVClient(_channel);
@@ -70,7 +70,7 @@ internal sealed class EtcdEndpoint : IDisposable
     }
 
     /// <summary>It has answered just now, whatever it was asked.</summary>
-    public void Heard() => Volatile.Write(ref _aliveAt, _time.GetTimestamp());
+    public void Heard() => Volatile.Write(ref _wasHeard, true);
 
     public void Dispose() => _channel.Dispose();
 
@@ -78,9 +78,9 @@ internal sealed class EtcdEndpoint : IDisposable
     {
         try
         {
-            if (_time.GetElapsedTime(Volatile.Read(ref _aliveAt)) >= _patience)
+            if (!Interlocked.Exchange(ref _wasHeard, false))
             {
-                await GetStatusAsync(token: null, _patience, CancellationToken.None).ConfigureAwait(false);
+                await GetStatusAsync(token: null, _interval / 2, CancellationToken.None).ConfigureAwait(false);
             }
         }
         catch (RpcException e) when (e.StatusCode != StatusCode.DeadlineExceeded && !e.IsUnreachable())
@@ -88,6 +88,6 @@ internal sealed class EtcdEndpoint : IDisposable
             // Any answer proves life.
         }
 
-        await Task.Delay(_time.OnBeat(_patience), _time).ConfigureAwait(false);
+        await Task.Delay(_time.OnBeat(_interval), _time).ConfigureAwait(false);
     }
 }

@@ -30,7 +30,7 @@ internal sealed record EtcdOptions : GrpcConnectionOptions
     internal TimeSpan TryTimeout => Timeout / 10;
 
     /// <summary>Silence on a watch after which its member is asked whether it still lives.</summary>
-    internal TimeSpan ProbeInterval => Timeout / 6;
+    internal TimeSpan ProbeInterval => Timeout / 3;
 
     /// <summary>Checks what the configuration's schema does not, and returns this.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>, naming the option.</exception>

@@ -135,6 +135,7 @@ internal sealed class EtcdStore : IClusterStore
         var (first, end) = Client.Keys.ToRange(prefix);
         RangeRequest[] ranges = [OldestOf(lockPrefix), new() { Key = first, RangeEnd = end }, .. keys.Select(key => new RangeRequest { Key = Client.Keys.ToWire(key) })];
         var answers = await ReadTogetherAsync(ranges, cancellationToken).ConfigureAwait(false);
+        _writer.Saw(keys, answers.SelectMany(answer => answer.Kvs));
         return new StoreSnapshot([.. answers.Skip(1).SelectMany(answer => answer.Kvs).Select(ToEntry)], ToOwner(answers[0]));
     }
 

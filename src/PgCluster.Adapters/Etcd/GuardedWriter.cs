@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Etcdserverpb;
 using Google.Protobuf;
 using Mvccpb;
@@ -26,11 +25,25 @@ internal sealed record GuardedWrite(bool Written, long Revision, KeySnapshot? Af
 /// when its effect is there, and is repeated when it was overwritten: the last writer wins in any case. A conditional one may be the proof
 /// of who won something, so it fails and says that its outcome is not known.</item>
 /// </list>
-/// A report is put again every second, so its guard is what the last put left. A guard that is out of date fails like any other.
+/// Reports and the keys of an agent's round are written all the time, and while clients wait. Their guards are what was last read or written, and no
+/// read comes first. A guard that is out of date fails like any other.
 /// </remarks>
 internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLease)
 {
-    private readonly ConcurrentDictionary<string, KeySnapshot> _reports = new(StringComparer.Ordinal);
+    private readonly KnownKeys _known = new();
+
+    /// <summary>Takes what a round has read as the guards of the next writes.</summary>
+    /// <param name="keys">What it asked for by name, found or not.</param>
+    public void Saw(IEnumerable<string> keys, IEnumerable<KeyValue> found)
+    {
+        var states = keys.Distinct().ToDictionary(key => key, _ => default(KeyState), StringComparer.Ordinal);
+        foreach (var one in found)
+        {
+            states[client.Keys.FromWire(one.Key)] = ToState(one);
+        }
+
+        _known.Saw(states);
+    }
 
     /// <summary>Does the operations unless <paramref name="wanted"/> says no to the keys as they are.</summary>
     /// <param name="operations">What to do, each key once.</param>
@@ -44,8 +57,9 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
         RequestBudget budget)
     {
         string[] keys = [.. operations.Select(operation => operation.Key).Concat(conditions.Select(condition => condition.Key)).Distinct()];
-        var report = conditions.Count == 0 && operations is [StoreOperation.Put { Lease: not null } put] ? put : null;
-        var snapshot = report is not null && _reports.TryRemove(report.Key, out var left) ? left : await ReadAsync(keys, budget).ConfigureAwait(false);
+
+        // Only etcd may say no.
+        var snapshot = _known.Take(keys) is { } known && wanted(known) ? known : await ReadAsync(keys, budget).ConfigureAwait(false);
         KeySnapshot? doubt = null;
         while (true)
         {
@@ -87,11 +101,7 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
             }
             else if (response.Succeeded)
             {
-                if (report is not null)
-                {
-                    _reports[report.Key] = snapshot.After(report, response.Header.Revision);
-                }
-
+                _known.Wrote(snapshot.After(operations, response.Header.Revision), isReport: conditions.Count == 0 && operations is [StoreOperation.Put { Lease: not null }]);
                 return new GuardedWrite(true, response.Header.Revision, null);
             }
             else
@@ -169,8 +179,8 @@ internal readonly record struct KeyState(string? Value, long CreateRevision, lon
     public bool Exists => Value is not null;
 }
 
-/// <summary>Some keys, all read at one revision by a linearizable read.</summary>
-/// <param name="Revision">That revision.</param>
+/// <summary>Some keys, all read at one revision by a linearizable read, or each as it was last known.</summary>
+/// <param name="Revision">That revision; 0 for what was last known.</param>
 /// <param name="States">Each key that was asked for.</param>
 internal sealed record KeySnapshot(long Revision, IReadOnlyDictionary<string, KeyState> States)
 {
@@ -187,11 +197,15 @@ internal sealed record KeySnapshot(long Revision, IReadOnlyDictionary<string, Ke
         _ => throw new PgClusterException(Reason.Internal, $"Unknown condition {condition.GetType().Name}."),
     });
 
-    /// <summary>The key as a put at that revision leaves it.</summary>
-    public KeySnapshot After(StoreOperation.Put put, long revision) => new(revision, new Dictionary<string, KeyState>
-    {
-        [put.Key] = new(put.Value, this[put.Key].Exists ? this[put.Key].CreateRevision : revision, revision, this[put.Key].Version + 1, put.Lease?.Id ?? 0),
-    });
+    /// <summary>The keys as these operations leave them at that revision.</summary>
+    public KeySnapshot After(IReadOnlyList<StoreOperation> operations, long revision) => new(revision, States.ToDictionary(
+        was => was.Key,
+        was => operations.FirstOrDefault(operation => operation.Key == was.Key) switch
+        {
+            null => was.Value,
+            StoreOperation.Put put => new(put.Value, was.Value.Exists ? was.Value.CreateRevision : revision, revision, was.Value.Version + 1, put.Lease?.Id ?? 0),
+            _ => default,
+        }));
 
     /// <summary>True when no key was written between the two.</summary>
     public bool IsUntouchedSince(KeySnapshot earlier) =>

@@ -13,9 +13,9 @@ internal static class GuardLoop
     // Bounds how late a deadline is seen that was brought forward, and how soon the guard of a data directory that was removed ends.
     private static readonly TimeSpan LongestSleep = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>Runs until its data directory is gone, or another guard has taken its place.</summary>
+    /// <summary>Runs until its data directory is gone, or another guard has taken its place. It keeps its thread: the process has no other work.</summary>
     /// <param name="log">Where it says what it did.</param>
-    /// <param name="time">The clock of its sleeps.</param>
+    /// <param name="time">The clock of its log, and of the wait for what it has killed.</param>
     public static async Task RunAsync(string dataDirectory, TextWriter log, TimeProvider time)
     {
         using var file = GuardFile.Open(GuardFile.PathOf(dataDirectory));
@@ -43,7 +43,7 @@ internal static class GuardLoop
                 continue;
             }
 
-            await Task.Delay(deadline > 0 && left < LongestSleep ? left + TimeSpan.FromMilliseconds(1) : LongestSleep, time).ConfigureAwait(false);
+            BootClock.Sleep(deadline > 0 && left < LongestSleep ? left : LongestSleep);
         }
     }
 

@@ -237,7 +237,8 @@ internal sealed partial class PgBouncerConsole
                     await answers.ConfigureAwait(false);
                 }
 
-                await Task.Delay(PollInterval, _time, cancellationToken).ConfigureAwait(false);
+                await Task.WhenAny(answers, Task.Delay(PollInterval, _time, cancellationToken)).ConfigureAwait(false);
+                cancellationToken.ThrowIfCancellationRequested();
             }
         }
         finally

@@ -3,8 +3,9 @@ namespace PgCluster.Adapters.PgBouncer;
 /// <summary>A configuration as PgBouncer reads it, with what it includes: its settings in order, and the first thing in it that PgBouncer would stop at.</summary>
 internal sealed class PgBouncerFile
 {
+    public const string Include = "%include";
+
     private const int MostIncludes = 10;
-    private const string Include = "%include";
 
     private readonly List<PgBouncerEntry> _entries = [];
     private string _section = "";

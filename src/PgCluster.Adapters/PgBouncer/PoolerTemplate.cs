@@ -22,6 +22,9 @@ internal sealed class PoolerTemplate : IPoolerConfig
     private readonly string _configFile;
     private readonly string? _database;
 
+    // What was last found without a mistake, of a template that includes nothing: it is asked about every second.
+    private (string Template, IReadOnlyCollection<PrimaryAddress> Primaries, PoolerSetup? Running)? _sound;
+
     /// <summary>Makes it; no file is read yet.</summary>
     /// <param name="templateFile">Path of the template.</param>
     /// <param name="configFile">Path of the file to write: the one PgBouncer was started with.</param>
@@ -118,7 +121,14 @@ internal sealed class PoolerTemplate : IPoolerConfig
         try
         {
             var template = await ReadAsync(cancellationToken).ConfigureAwait(false);
-            return primaries.Select(primary => PgBouncerFileCheck.MistakeIn(Render(template, new(primary)).File, primary, running)).FirstOrDefault(mistake => mistake is not null);
+            if (_sound == (template, primaries, running))
+            {
+                return null;
+            }
+
+            var found = primaries.Select(primary => PgBouncerFileCheck.MistakeIn(Render(template, new(primary)).File, primary, running)).FirstOrDefault(mistake => mistake is not null);
+            _sound = found is null && !template.Contains(PgBouncerFile.Include, StringComparison.Ordinal) ? (template, primaries, running) : null;
+            return found;
         }
         catch (PgClusterException e) when (e.Reason == Reason.InvalidConfiguration)
         {

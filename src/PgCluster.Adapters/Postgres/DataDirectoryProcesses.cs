@@ -15,10 +15,11 @@ internal static class DataDirectoryProcesses
     public static IReadOnlyList<ProcessIdentity> FindAll(string dataDirectory)
     {
         var found = new List<ProcessIdentity>();
+        var realPath = RealPath(dataDirectory);
         foreach (var pid in ProcessStat.AllPids())
         {
             // Anybody's shell may stand in that directory: only postgres itself counts. The services of Red Hat's packages start it by its old name, which every process of it has then.
-            if (WorksIn(pid, dataDirectory)
+            if (ProcessStat.ReadWorkingDirectory(pid) == realPath
                 && ProcessStat.Read(pid) is { IsZombie: false, Command: "postgres" or "postmaster" } stat)
             {
                 found.Add(new ProcessIdentity(pid, stat.StartTicks));

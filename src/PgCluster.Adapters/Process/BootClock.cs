@@ -8,4 +8,7 @@ internal static class BootClock
 {
     /// <summary>Nanoseconds since the start.</summary>
     internal static long NowNanoseconds => Posix.BootTimeNanoseconds();
+
+    /// <summary>Blocks this thread for that long, or until a signal comes. No timer and no other thread has to run for it to wake.</summary>
+    internal static void Sleep(TimeSpan length) => Posix.SleepByBootTime(length);
 }

@@ -15,6 +15,7 @@ internal sealed partial class OwnRecord : IDisposable
     private readonly ITimer _timer;
     private ClusterDaemon _now;
     private int _connections;
+    private bool _isCountDue;
 
     public OwnRecord(ClusterConfig config, string daemon, DaemonDirectory directory, TimeProvider time, ILogger logger)
     {
@@ -35,7 +36,7 @@ internal sealed partial class OwnRecord : IDisposable
             StartedBy = OwnProgram.StartedBy,
         };
         Write();
-        _timer = time.CreateTimer(_ => Count(), null, BetweenCounts, BetweenCounts);
+        _timer = time.CreateTimer(_ => Count(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>As it is now.</summary>
@@ -51,7 +52,14 @@ internal sealed partial class OwnRecord : IDisposable
     }
 
     /// <summary>So many clients more are connected, or less.</summary>
-    public void AddConnections(int count) => Interlocked.Add(ref _connections, count);
+    public void AddConnections(int count)
+    {
+        Interlocked.Add(ref _connections, count);
+        if (!Interlocked.Exchange(ref _isCountDue, true))
+        {
+            _timer.Change(BetweenCounts, Timeout.InfiniteTimeSpan);
+        }
+    }
 
     /// <summary>Says something else of it from now on.</summary>
     public void Change(Func<ClusterDaemon, ClusterDaemon> change)
@@ -75,6 +83,7 @@ internal sealed partial class OwnRecord : IDisposable
 
     private void Count()
     {
+        Interlocked.Exchange(ref _isCountDue, false);
         lock (_sync)
         {
             if (_now.Connections != Volatile.Read(ref _connections))

@@ -45,6 +45,10 @@ internal static partial class Posix
         ? (time.Seconds * 1_000_000_000) + time.Nanoseconds
         : throw new InvalidOperationException($"clock_gettime: {Marshal.GetLastPInvokeErrorMessage()}.");
 
+    /// <summary>Sleeps by CLOCK_BOOTTIME; a signal ends it early.</summary>
+    internal static void SleepByBootTime(TimeSpan length) =>
+        _ = Sleep(BootTime, 0, new() { Seconds = (nint)(length.Ticks / TimeSpan.TicksPerSecond), Nanoseconds = (nint)(length.Ticks % TimeSpan.TicksPerSecond * TimeSpan.NanosecondsPerTick) }, 0);
+
     /// <summary>A descriptor of a process: it keeps meaning that process, whatever happens to its number. -1 with an errno otherwise.</summary>
     internal static int OpenPidfd(int pid) => (int)Syscall(PidfdOpen, pid, 0, 0, 0);
 
@@ -137,6 +141,9 @@ internal static partial class Posix
 
     [LibraryImport("libc", EntryPoint = "clock_gettime", SetLastError = true)]
     private static partial int GetTime(int clock, out TimeSpecification time);
+
+    [LibraryImport("libc", EntryPoint = "clock_nanosleep")]
+    private static partial int Sleep(int clock, int flags, in TimeSpecification length, nint left);
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int Open(string path, int flags, int mode);

@@ -173,7 +173,7 @@ internal static class ConfigSchema
             c => c.Health, (c, s) => c with { Health = s })
         {
             { "interval", Duration(), h => h.Interval, (h, v) => h with { Interval = v },
-                "Longest time between the end of one look at all nodes and the next." },
+                "Time between two reports of an observer. It looks at the nodes for each, or for every other one while all are well." },
             { "probe_timeout", Duration(), h => h.ProbeTimeout, (h, v) => h with { ProbeTimeout = v },
                 "Budget of one look at all nodes." },
             { "failover_timeout", Duration(), h => h.FailoverTimeout, (h, v) => h with { FailoverTimeout = v },

@@ -23,7 +23,7 @@ internal sealed class ElectedPromotion(
     /// <summary>Runs it, and returns what the history is to say. Null when the leadership was not available any more; nothing was changed then.</summary>
     /// <param name="ballot">The election that this node has won.</param>
     /// <param name="takeAndPromote">Takes the leadership, promotes and publishes; null when it was not available.</param>
-    public async Task<OperationReport?> RunAsync(ElectionBallot ballot, Func<ElectionBallot, OperationDecision, Task<Promotion?>> takeAndPromote)
+    public async Task<OperationReport?> RunAsync(ElectionBallot ballot, Func<OperationDecision, Task<Promotion?>> takeAndPromote)
     {
         var lost = ballot.LastLeader!;
         var decided = new OperationDecision(Guid.CreateVersion7(began).ToString("n"), DecisionState.Promoted, lost.Node, self.Name);
@@ -35,7 +35,7 @@ internal sealed class ElectedPromotion(
         Promotion? promotion = null;
         try
         {
-            promotion = await takeAndPromote(ballot, decided).ConfigureAwait(false);
+            promotion = await takeAndPromote(decided).ConfigureAwait(false);
         }
         finally
         {

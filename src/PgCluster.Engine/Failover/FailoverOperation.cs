@@ -149,7 +149,8 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         // The clients of a forced failover have lost their primary already.
         if (redirect is not { LeadsAway: true } && !Plan.Forced)
         {
-            await _poolers.RefuseUnplannedAsync(_toPause, Options, Time, cancellationToken).ConfigureAwait(false);
+            using var soon = new TimeLimit(Options.HealthCheckTimeout / 4, Time, cancellationToken);
+            await Task.WhenAll(_poolers.PreparePauseAsync(_toPause, soon.Token), _poolers.RefuseUnplannedAsync(_toPause, Options, Time, cancellationToken)).ConfigureAwait(false);
         }
     }
 

@@ -9,7 +9,7 @@ namespace PgCluster.Engine.Health;
 
 /// <summary>
 /// One observer: looks at all nodes at once, keeps its own view of each, and writes what it saw as one key under its lease; again on the last beat
-/// within health.interval. A store that fails is logged and outlived; the own view goes on without it.
+/// within health.interval. Looks are most of what an idle agent costs, so every other one is left out while all is well. A store that fails is logged and outlived; the own view goes on without it.
 /// </summary>
 /// <param name="observer">Its name: no two observers may have the same; an agent's is that of its node.</param>
 /// <param name="store">Where it writes.</param>
@@ -47,6 +47,10 @@ internal sealed class HealthMonitor(
     /// <summary>True while more than half of the agents answer.</summary>
     public bool HearsMost => Servers.Count * 2 > _nodes.Count;
 
+    /// <summary>True when a look may be left out: every node is well, and what was seen of it outlasts the next two looks.</summary>
+    private bool IsCalm => _nodes.Values.All(n => n.State == HealthState.Healthy)
+        && 2 * ((2 * config.Health.Interval) + config.Health.ProbeTimeout) < config.Health.FailoverTimeout;
+
     /// <summary>Works until one of the tokens ends it.</summary>
     /// <param name="stop">The key goes with it.</param>
     /// <param name="followed">The observer's next process writes the key from then on: it stays for that one.</param>
@@ -56,9 +60,15 @@ internal sealed class HealthMonitor(
         var cancellationToken = either.Token;
         try
         {
+            var hasLooked = false;
             while (true)
             {
-                await LookAsync(cancellationToken).ConfigureAwait(false);
+                hasLooked = !(hasLooked && IsCalm);
+                if (hasLooked)
+                {
+                    await LookAsync(cancellationToken).ConfigureAwait(false);
+                }
+
                 await TryWriteAsync(cancellationToken).ConfigureAwait(false);
                 await Task.Delay(time.OnBeat(config.Health.Interval), time, cancellationToken).ConfigureAwait(false);
             }

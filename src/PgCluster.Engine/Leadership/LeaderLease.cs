@@ -50,6 +50,9 @@ internal sealed partial class LeaderLease(
     /// </summary>
     public Func<LeaderRecord, bool, CancellationToken, Task<bool>>? AskOthers { get; set; }
 
+    /// <summary>Asks for the lease of a <see cref="TakeAsync"/> that may follow.</summary>
+    public EarlyLease AskEarly(CancellationToken cancellationToken) => new(store.GrantLeaseAsync(timing.TimeToLive, cancellationToken));
+
     /// <summary>
     /// Takes the leadership. The key must be as it was read, absent included, and <paramref name="conditions"/> must hold; <paramref name="operations"/> are
     /// done in the same transaction. False when the store said no: nothing was changed.
@@ -60,9 +63,10 @@ internal sealed partial class LeaderLease(
     /// <param name="conditions">What must hold besides.</param>
     /// <param name="operations">What is written besides.</param>
     /// <param name="cancellationToken">Ends the try; when the key was written by then, it stands until its lease ends.</param>
+    /// <param name="early">What <see cref="AskEarly"/> gave; null to ask now.</param>
     public async Task<bool> TakeAsync(
         StoreEntry? current, int timeline, Lsn? lsn, IReadOnlyList<StoreCondition> conditions, IReadOnlyList<StoreOperation> operations,
-        CancellationToken cancellationToken)
+        EarlyLease? early, CancellationToken cancellationToken)
     {
         if (Interlocked.Exchange(ref _hold, null) is { } before)
         {
@@ -71,7 +75,7 @@ internal sealed partial class LeaderLease(
         }
 
         await guard.EnsureAsync(cancellationToken).ConfigureAwait(false);
-        var lease = await store.GrantLeaseAsync(timing.TimeToLive, cancellationToken).ConfigureAwait(false);
+        var lease = (early is null ? null : await early.ClaimAsync().ConfigureAwait(false)) ?? await store.GrantLeaseAsync(timing.TimeToLive, cancellationToken).ConfigureAwait(false);
         var hold = new Hold(lease, new LeaderRecord(_node, timeline, Guid.CreateVersion7(time.GetUtcNow()).ToString("n")), lsn, !Enforced);
 
         // Before the key: from the moment it stands there the server may be told to accept writes. A deadline that is set already belongs to a term before,

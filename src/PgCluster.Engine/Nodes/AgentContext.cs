@@ -12,6 +12,7 @@ internal abstract class AgentContext(
 {
     private readonly SemaphoreSlim _gate = new(1, 1);
     private readonly SemaphoreSlim _wake = new(0, 1);
+    private (long At, TimeSpan For) _putOff;
 
     public NodeConfig Self => self;
 
@@ -53,9 +54,9 @@ internal abstract class AgentContext(
     public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken) => Status = await server.ProbeAsync(cancellationToken).ConfigureAwait(false);
 
     /// <summary>Reads the store for a round, and ends the suspensions whose time is over.</summary>
-    public async Task<ClusterState> ReadStateAsync(CancellationToken cancellationToken)
+    public async Task<ClusterState> ReadStateAsync(IReadOnlyList<string> moreKeys, CancellationToken cancellationToken)
     {
-        var state = await ClusterState.ReadAsync(store, config, cancellationToken).ConfigureAwait(false);
+        var state = await ClusterState.ReadAsync(store, config, moreKeys, cancellationToken).ConfigureAwait(false);
         state = await state.EndOverdueSuspensionsAsync(store, time, cancellationToken).ConfigureAwait(false);
         SuspendedNodes = state.SuspendedNodes;
         return state;
@@ -79,6 +80,24 @@ internal abstract class AgentContext(
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
         return new Entered(_gate);
     }
+
+    /// <summary>Waits for the gate as a round does: also for the end of <see cref="PutRoundsOff"/>, and meanwhile leaves the gate to commands.</summary>
+    public async Task<IDisposable> EnterRoundAsync(CancellationToken cancellationToken)
+    {
+        var gate = await EnterAsync(cancellationToken).ConfigureAwait(false);
+        var left = _putOff.For - time.GetElapsedTime(_putOff.At);
+        if (left <= TimeSpan.Zero)
+        {
+            return gate;
+        }
+
+        gate.Dispose();
+        await Task.Delay(left, time, cancellationToken).ConfigureAwait(false);
+        return await EnterAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>No round begins for so long. For whoever holds the gate.</summary>
+    public void PutRoundsOff(TimeSpan length) => _putOff = (time.GetTimestamp(), length);
 
     /// <summary>Makes the next round come at once.</summary>
     public void Wake()

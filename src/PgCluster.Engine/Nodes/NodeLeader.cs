@@ -65,7 +65,7 @@ internal sealed class NodeLeader
         return await _node.Lease.TakeAsync(
             ballot.State[StoreKeys.Leader], timeline, status.Lsn, ballot.Unchanged,
             [.. Identify(ballot.State.Cluster, status), .. policy is null ? (IReadOnlyList<StoreOperation>)[] : [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())]],
-            cancellationToken).ConfigureAwait(false);
+            early: null, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>What makes the cluster the database system that its leader serves, where nobody has said yet which one it is.</summary>
@@ -235,7 +235,7 @@ internal sealed class NodeLeader
             [StoreCondition.Unchanged(StoreKeys.Operation, entry)],
             [
                 new StoreOperation.Put(_node.Keys.Primary, _node.Address),
-                new StoreOperation.Put(StoreKeys.Nodes + _node.Self.Name, _node.Describe(status).ToJson(), _node.Report.Lease),
+                _node.Report.Put(_node.Describe(status)),
             ],
             cancellationToken).ConfigureAwait(false);
         if (!commit.Succeeded)
@@ -247,10 +247,10 @@ internal sealed class NodeLeader
     }
 
     /// <summary>What a leader says at each look: how far it has come, and the synchronous policies under which a commit may have been acknowledged.</summary>
-    public async Task SpeakAsync(PostgresStatus status, CancellationToken cancellationToken)
+    /// <param name="recorded">The policies on record, as this round has read them.</param>
+    public async Task SpeakAsync(PostgresStatus status, SynchronousPolicyRecord? recorded, CancellationToken cancellationToken)
     {
-        _lastAsPrimary = status;
-        var recorded = _lastPolicy = await _node.Store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false);
+        (_lastAsPrimary, _lastPolicy) = (status, recorded);
         var step = _synchronous.Look(status, recorded);
         StoreOperation[] operations = [.. step.Record is { } policy ? [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())] : Array.Empty<StoreOperation>(), .. Identify(_node.Cluster, status)];
         if (!await _node.Lease.SayAsync(status.Timeline, status.Lsn, operations, cancellationToken).ConfigureAwait(false)

@@ -19,6 +19,10 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
     // Replay goes on after the vote, and a promotion waits for its end.
     private static readonly TimeSpan ReplayBudget = TimeSpan.Zero;
 
+    // How long rounds that can wait leave the store and the new primary to the takeover.
+    private static readonly TimeSpan UntilServing = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan UntilPromotedAndServing = TimeSpan.FromMilliseconds(250);
+
     private readonly NodeContext _node = node;
     private readonly NodeLeader _leader = leader;
 
@@ -29,24 +33,28 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
     private string? _reportedAbout;
 
     /// <summary>Holds one election. When this node wins, it takes over; when another one does, that one takes over and this one follows it.</summary>
-    public async Task ElectAsync(CancellationToken cancellationToken)
+    /// <param name="state">What the round has just read.</param>
+    public async Task ElectAsync(ClusterState state, CancellationToken cancellationToken)
     {
         try
         {
             if (ElectionDelay.WaitOf(_node.Self.Name, _node.LastSaidByLeader?.Postgres) is { Ticks: > 0 } wait)
             {
                 await Task.Delay(wait, _node.Time, cancellationToken).ConfigureAwait(false);
+                state = await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
             }
 
             var began = _node.Time.GetUtcNow();
             var clock = _node.Time.GetTimestamp();
-            var ballot = await ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
+            var ballot = new ElectionBallot(state);
             if (ballot.State.IsSuspended || ballot.LastLeader is not { } lost || !lost.MayBeReplacedBy(_node.Self.Name)
                 || (ballot.State.Leader is { } silent && _node.Silence.UntilKilled(silent, lost, ballot.State.Heartbeat) != TimeSpan.Zero))
             {
                 return;
             }
 
+            var lease = _node.Lease.AskEarly(cancellationToken);
+            await using var unclaimed = lease.ConfigureAwait(false);
             var verdict = await ballot.VoteAsync(
                 _node.Config, (node, token) => node.Name == _node.Self.Name ? VoteAsync(token) : _node.Peers.Node(node.Name).VoteAsync(token), null, _node.IsHealthy, _node.Time, cancellationToken).ConfigureAwait(false);
             if (verdict.Winner != _node.Self.Name)
@@ -63,7 +71,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
             }
 
             var takeover = new ElectedPromotion(_node.Contacts, _node.Config, _node.Time, _node.Self, began, clock);
-            if (await takeover.RunAsync(ballot, TakeAndPromoteAsync).ConfigureAwait(false) is { } report)
+            if (await takeover.RunAsync(ballot, decided => TakeAndPromoteAsync(ballot, decided, lease)).ConfigureAwait(false) is { } report)
             {
                 NodeLog.TakenOver(_node.Logger, lost.Node, lost.Left ?? "its lease ended", report.DurationSeconds * 1000);
                 _node.History.Add(report);
@@ -83,7 +91,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
             _node.Wake();
         }
 
-        async Task<Promotion?> TakeAndPromoteAsync(ElectionBallot ballot, OperationDecision decided)
+        async Task<Promotion?> TakeAndPromoteAsync(ElectionBallot ballot, OperationDecision decided, EarlyLease lease)
         {
             var leader = ballot.State[StoreKeys.Leader];
             if (ballot.State.Leader is { } silent && _node.Silence.UntilOver(silent, ballot.LastLeader, ballot.State.Heartbeat) is { } left)
@@ -97,7 +105,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
             using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
             var before = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
             return before is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming }
-                && await TakeOverAsync(ballot, leader, decided with { Timeline = before.Timeline + 1 }, before, [ballot.State.Unchanged(StoreKeys.LeaderHeartbeat)], cancellationToken).ConfigureAwait(false)
+                && await TakeOverAsync(ballot, leader, decided with { Timeline = before.Timeline + 1 }, before, ballot.State.Unchanged(StoreKeys.LeaderHeartbeat), lease, cancellationToken).ConfigureAwait(false)
                 ? await PromoteAndPublishAsync(decided, before).ConfigureAwait(false)
                 : null;
         }
@@ -156,15 +164,22 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
 
     /// <summary>
     /// Follows a new leader without a look first, where this standby streams from nobody since its vote: commits may wait for it from the promotion on, and a look takes longer than a promotion. The look
-    /// that comes next sees to the rest.
+    /// that comes next sees to the rest; where this server is as it should be, or down, it comes when the clients are served again.
     /// </summary>
-    public async Task FollowAtOnceAsync(CancellationToken cancellationToken)
+    /// <param name="told">The leader that the store has told of.</param>
+    public async Task FollowAtOnceAsync(string? told, CancellationToken cancellationToken)
     {
         try
         {
             using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
             if (_node.Status is not { Role: NodeRole.Standby, State: NodeState.NotStreaming } status)
             {
+                if (told is not null && told != _node.Self.Name
+                    && (_node.Status is { Role: NodeRole.Primary, State: NodeState.Crashed or NodeState.Stopped } || _node.Status?.UpstreamAddress == NodeContext.TextOf(_node.UpstreamOf(told))))
+                {
+                    _node.PutRoundsOff(UntilPromotedAndServing);
+                }
+
                 return;
             }
 
@@ -173,6 +188,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
             {
                 _node.RefuseUnlessOurs(status);
                 await _node.Server.FollowAsync(_node.UpstreamOf(leader.Node), cancellationToken).ConfigureAwait(false);
+                _node.PutRoundsOff(UntilPromotedAndServing);
             }
         }
         catch (PgClusterException e)
@@ -226,6 +242,8 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
     /// </summary>
     public async Task<OperationDecision> DecideForSelfAsync(OperationToken operation, PostgresStatus before, CancellationToken cancellationToken)
     {
+        var lease = _node.Lease.AskEarly(cancellationToken);
+        await using var unclaimed = lease.ConfigureAwait(false);
         var ballot = await ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
         if (ballot.State.Operation is not { } running || running.Id != operation.Id)
         {
@@ -252,23 +270,23 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
 
         var decided = running with { State = DecisionState.Promoted, Timeline = before.Timeline + 1 };
         return await TakeOverAsync(
-            ballot, ballot.State[StoreKeys.Leader], decided, before, [new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision)], cancellationToken).ConfigureAwait(false)
+            ballot, ballot.State[StoreKeys.Leader], decided, before, new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision), lease, cancellationToken).ConfigureAwait(false)
             ? decided
             : throw new PgClusterException(Reason.LockLost, $"operation {operation.Id} may not be decided by this caller any more: the lock is not its own");
     }
 
     /// <summary>Takes the leadership for a server that is going to be promoted.</summary>
     private async Task<bool> TakeOverAsync(
-        ElectionBallot ballot, StoreEntry? leader, OperationDecision decided, PostgresStatus before, IReadOnlyList<StoreCondition> conditions, CancellationToken cancellationToken)
+        ElectionBallot ballot, StoreEntry? leader, OperationDecision decided, PostgresStatus before, StoreCondition condition, EarlyLease lease, CancellationToken cancellationToken)
     {
         // A commit may be found under the old policy or the new one until the standbys of the new one have been seen to have everything.
         var own = await synchronous.PrepareAsync(before, ballot, cancellationToken).ConfigureAwait(false);
         var policy = own.Of(_node.Self.Name, decided.Timeline).Before(ballot.State.Synchronous ?? SynchronousPolicyRecord.Parse(ballot.LastLeader?.Node ?? "", 0, ""));
         return await _node.Lease.TakeAsync(
             leader, decided.Timeline, before.Lsn,
-            [.. ballot.Unchanged, .. conditions],
+            [.. ballot.Unchanged, condition],
             [new StoreOperation.Put(StoreKeys.Operation, decided.ToJson()), new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson()), .. _leader.Identify(ballot.State.Cluster, before)],
-            cancellationToken).ConfigureAwait(false);
+            lease, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Promotes the server and publishes it; only as the leader.</summary>
@@ -296,12 +314,13 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
             [],
             [
                 new StoreOperation.Put(_node.Keys.Primary, _node.Address),
-                new StoreOperation.Put(StoreKeys.Nodes + _node.Self.Name, _node.Describe(now).ToJson(), _node.Report.Lease),
+                _node.Report.Put(_node.Describe(now)),
                 new StoreOperation.Put(StoreKeys.Operation, (decided with { Timeline = timeline }).ToJson()),
             ],
             CancellationToken.None).ConfigureAwait(false);
         NodeLog.Published(_node.Logger, _node.Address, published.Revision);
         NodeLog.Promoted(_node.Logger, decided.Id, timeline, promoted.TotalMilliseconds);
+        _node.PutRoundsOff(UntilServing);
         _node.Wake();
         return new Promotion(timeline, _node.Address, published.Revision, promoted.TotalMilliseconds, (_node.Time.GetElapsedTime(began) - promoted).TotalMilliseconds);
     }

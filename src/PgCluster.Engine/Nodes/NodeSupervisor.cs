@@ -38,6 +38,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
     // An agent before this one may have died between a new copy and the removal of the old one.
     private bool _cleanedUp;
+    private bool _hasLeaderLeft;
 
     // Looked, and done what followed from it, at least once.
     private volatile bool _hasActed;
@@ -71,7 +72,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     /// <summary>What the next one goes on from; final when this one has ended its work.</summary>
     public NodeMemory Memory => _node.Memory;
 
-    public override LastLeader? LastLeader => _situation.LastLeader;
+    public override LastLeader? LastLeader => _situation.State?.LastLeader;
 
     private protected override AgentContext Node => _node;
 
@@ -160,7 +161,12 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         var asked = false;
         try
         {
-            using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
+            using var gate = await _node.EnterRoundAsync(cancellationToken).ConfigureAwait(false);
+            if (Interlocked.Exchange(ref _hasLeaderLeft, false) && await ElectAtOnceAsync(cancellationToken).ConfigureAwait(false))
+            {
+                return false;
+            }
+
             var status = await _node.ProbeAsync(cancellationToken).ConfigureAwait(false);
             _node.LastFailure = status.State == NodeState.Running ? null : _node.LastFailure;
             _node.FoundRunning ??= status.PostmasterPid != 0;
@@ -190,7 +196,6 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             asked = refresh.IsCompletedSuccessfully;
             await refresh.ConfigureAwait(false);
             var situation = await look.ConfigureAwait(false);
-            _node.LeaderlessSince = situation.Leader is not null ? 0 : _node.LeaderlessSince == 0 ? _node.Time.GetTimestamp() : _node.LeaderlessSince;
             var action = NodeRule.Decide(situation);
             if (action is not (NodeAction.Wait or NodeAction.LeaveAlone))
             {
@@ -217,6 +222,24 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
             return false;
         }
+    }
+
+    /// <summary>Right after the leader has left, by the last probe and without a report: clients wait, and a vote probes anew. False when it takes a whole round to decide.</summary>
+    private async Task<bool> ElectAtOnceAsync(CancellationToken cancellationToken)
+    {
+        if (!_node.Report.IsAlive || _node.Status is not { Role: NodeRole.Standby } status)
+        {
+            return false;
+        }
+
+        var situation = await _situation.ReadAsync(status, cancellationToken).ConfigureAwait(false);
+        if (NodeRule.Decide(situation) != NodeAction.Elect)
+        {
+            return false;
+        }
+
+        await ActAsync(NodeAction.Elect, situation, cancellationToken).ConfigureAwait(false);
+        return true;
     }
 
     /// <summary>A standby may serve reads while the store is away; a primary may not be started before the store says that it still is the one.</summary>
@@ -281,7 +304,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             case NodeAction.Elect:
                 if (_election.IsCompleted)
                 {
-                    _election = Task.Run(() => _promotion.ElectAsync(_stopping.Token), CancellationToken.None);
+                    var state = _situation.State!;
+                    _election = Task.Run(() => _promotion.ElectAsync(state, _stopping.Token), CancellationToken.None);
                 }
 
                 break;
@@ -338,10 +362,11 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 break;
         }
 
-        if (situation.Server is { Role: NodeRole.Primary, State: NodeState.Running } && situation.PublishedNode == _node.Self.Name && _node.Lease.IsHeld)
+        // Taking the leadership has put a new policy on record: the next round, which comes at once, reads it.
+        if (action != NodeAction.Lead && situation.Server is { Role: NodeRole.Primary, State: NodeState.Running } && situation.PublishedNode == _node.Self.Name && _node.Lease.IsHeld)
         {
-            await _leader.SpeakAsync(situation.Server, cancellationToken).ConfigureAwait(false);
-            await _redirects.ReconcileAsync(situation.Locked, cancellationToken).ConfigureAwait(false);
+            await _leader.SpeakAsync(situation.Server, _situation.State!.Synchronous, cancellationToken).ConfigureAwait(false);
+            await _redirects.ReconcileAsync(_situation.State, cancellationToken).ConfigureAwait(false);
             await _slots.ReconcileAsync(situation.Server, null, cancellationToken).ConfigureAwait(false);
         }
         else if (action == NodeAction.Follow)
@@ -385,7 +410,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     /// <summary>Replicates from a new leader before the next round: commits may be waiting for this standby.</summary>
     private void OnLeader(StoreEvent seen, CancellationToken cancellationToken)
     {
-        if (seen is StoreEvent.Put && LeaderRecord.FromJson(seen.After?.Value) is { YieldsTo: not null })
+        var leader = LeaderRecord.FromJson(seen.After?.Value);
+        if (seen is StoreEvent.Put && leader is { YieldsTo: not null })
         {
             // Nobody else leads yet, and a round would hold the gate just when the order to take over comes.
             return;
@@ -393,9 +419,10 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
         if (seen is StoreEvent.Put)
         {
-            _following = Task.WhenAll(_following, _promotion.FollowAtOnceAsync(cancellationToken));
+            _following = Task.WhenAll(_following, _promotion.FollowAtOnceAsync(leader?.Node, cancellationToken));
         }
 
+        Volatile.Write(ref _hasLeaderLeft, seen is StoreEvent.Delete);
         _node.Wake();
     }
 

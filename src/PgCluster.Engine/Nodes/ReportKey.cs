@@ -10,14 +10,12 @@ namespace PgCluster.Engine.Nodes;
 internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, IClusterStore store) : IAsyncDisposable
 {
     private readonly KeptLease _lease = new(store, timeToLive);
-
-    /// <summary>The lease; null until the store has answered.</summary>
-    public IStoreLease? Lease => _lease.Current;
+    private (IStoreLease Lease, string Says, DateTimeOffset At)? _written;
 
     /// <summary>True while the lease is alive: the store answers.</summary>
     public bool IsAlive => _lease.IsAlive;
 
-    /// <summary>Writes a report, under a new lease where the last one is over.</summary>
+    /// <summary>Writes a report, under a new lease where the last one is over. One that says nothing new is written twice in a lease's time only: etcd keeps every write.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: another agent works under that name.</exception>
     public async Task PutAsync(NodeReport report, CancellationToken cancellationToken)
     {
@@ -28,7 +26,22 @@ internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, 
         }
 
         var lease = await _lease.GetAsync(cancellationToken).ConfigureAwait(false);
+        var says = (report with { ObservedAt = default }).ToJson();
+        if (_written is { } last && (last.Lease, last.Says) == (lease, says) && (report.ObservedAt - last.At).Duration() < timeToLive / 2)
+        {
+            return;
+        }
+
+        _written = null;
         await store.PutAsync(StoreKeys.Nodes + node, report.ToJson(), lease, cancellationToken).ConfigureAwait(false);
+        _written = (lease, says, report.ObservedAt);
+    }
+
+    /// <summary>The same as a part of somebody's transaction.</summary>
+    public StoreOperation Put(NodeReport report)
+    {
+        _written = null;
+        return new StoreOperation.Put(StoreKeys.Nodes + node, report.ToJson(), _lease.Current);
     }
 
     /// <summary>Withdraws it.</summary>

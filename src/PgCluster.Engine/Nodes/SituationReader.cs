@@ -12,7 +12,8 @@ internal sealed class SituationReader(NodeContext node, NodeLeader leading, Node
     // Read again whenever the watch says that there is something to read, or may have missed it.
     private volatile bool _membersDue = true;
 
-    public LastLeader? LastLeader { get; private set; }
+    /// <summary>The store as the last round has read it; null before the first.</summary>
+    public ClusterState? State { get; private set; }
 
     /// <summary>When the leader's silence means something next, unless it is heard of; null when nobody else leads, or its silence means nothing.</summary>
     public TimeSpan? NextSilence { get; private set; }
@@ -25,7 +26,9 @@ internal sealed class SituationReader(NodeContext node, NodeLeader leading, Node
 
     public async Task<NodeSituation> ReadAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
-        var state = await node.ReadStateAsync(cancellationToken).ConfigureAwait(false);
+        // As a rule the same node leads as a round ago, and its report needs no request of its own.
+        var expected = State?.Leader?.Node is { } name && name != node.Self.Name ? name : null;
+        var state = State = await node.ReadStateAsync(expected is null ? [] : [StoreKeys.Nodes + expected], cancellationToken).ConfigureAwait(false);
         node.Cluster ??= state.Cluster;
         await VerifyMembersAsync(cancellationToken).ConfigureAwait(false);
         node.WaitsFor = node.Cluster is null && state[StoreKeys.LastLeader] is null
@@ -33,7 +36,6 @@ internal sealed class SituationReader(NodeContext node, NodeLeader leading, Node
             : null;
         var (leader, last, suspended) = (state.Leader, state.LastLeader, state.IsSuspended);
         node.Lease.Enforced = CrashRule.AnotherMayTakeOver(node.Config, node.Self) && !suspended;
-        LastLeader = last;
         NextSilence = null;
         if (leader is not null && leader.Node != node.Self.Name)
         {
@@ -43,9 +45,12 @@ internal sealed class SituationReader(NodeContext node, NodeLeader leading, Node
             leader = killed == TimeSpan.Zero ? null : leader;
         }
 
-        var report = leader is not null && leader.Node != node.Self.Name ? await node.ReportOfAsync(leader.Node, cancellationToken).ConfigureAwait(false) : null;
+        var report = leader is null || leader.Node == node.Self.Name ? null
+            : leader.Node != expected ? await node.ReportOfAsync(leader.Node, cancellationToken).ConfigureAwait(false)
+            : state[StoreKeys.Nodes + expected] is { } entry ? NodeReport.FromJson(entry.Value) : null;
         node.LastSaidByLeader = report ?? node.LastSaidByLeader;
         failsafe.Saw(leader);
+        node.LeaderlessSince = leader is not null ? 0 : node.LeaderlessSince == 0 ? node.Time.GetTimestamp() : node.LeaderlessSince;
         return new NodeSituation(node.Self.Name, status)
         {
             Cluster = node.Cluster,

@@ -71,7 +71,7 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
         await _publisher.ReconcileAsync(before, look, own, cancellationToken).ConfigureAwait(false);
         await _node.Report.PutAsync(_node.Describe(own), cancellationToken).ConfigureAwait(false);
 
-        var state = await _node.ReadStateAsync(cancellationToken).ConfigureAwait(false);
+        var state = await _node.ReadStateAsync([], cancellationToken).ConfigureAwait(false);
         await _cleanups.ReconcileAsync(look, state.IsSuspended, cancellationToken).ConfigureAwait(false);
         await _oldPrimary.ReconcileAsync(look, own, cancellationToken).ConfigureAwait(false);
         if (own is { Role: NodeRole.Primary, State: NodeState.Running })

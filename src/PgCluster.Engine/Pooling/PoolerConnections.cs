@@ -12,7 +12,8 @@ namespace PgCluster.Engine.Pooling;
 internal sealed class PoolerConnections(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
     // Well below the minute after which a connection that nobody uses is closed.
-    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan Retry = TimeSpan.FromSeconds(5);
 
     private PoolerGroup? _known;
 
@@ -26,24 +27,25 @@ internal sealed class PoolerConnections(IClusterStore store, IClusterPeers peers
         return redirect is { LeadsAway: true } ? PoolerGroup.None(peers) : await PoolerGroup.FindAsync(store, peers, config, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Looks and speaks to all of them again and again, until the token ends it. Who does not answer is spoken to again the next time.</summary>
+    /// <summary>Looks and speaks to all of them again and again, until the token ends it. Who does not answer is spoken to again sooner.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)
         {
+            var isPrepared = false;
             try
             {
-                using var budget = new TimeLimit(Interval, time, cancellationToken);
+                using var budget = new TimeLimit(Retry, time, cancellationToken);
                 var poolers = await ReadAsync(budget.Token).ConfigureAwait(false);
                 Volatile.Write(ref _known, poolers);
-                await Task.WhenAll(poolers.Names.Select(name => poolers.Keeper(name).PreparePauseAsync(budget.Token))).ConfigureAwait(false);
+                isPrepared = await poolers.PreparePauseAsync(poolers.Names, budget.Token).ConfigureAwait(false);
             }
             catch (Exception e) when (e is PgClusterException or OperationCanceledException)
             {
                 // Who cannot be reached is left out by a pause too.
             }
 
-            await Task.Delay(time.OnBeat(Interval), time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(time.OnBeat(isPrepared ? Interval : Retry), time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 }

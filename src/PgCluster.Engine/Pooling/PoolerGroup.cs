@@ -37,6 +37,14 @@ internal sealed class PoolerGroup
     public IPoolerAgent Keeper(string pooler) => _peers.Pooler(pooler, _keepers.TryGetValue(pooler, out var keeper) ? keeper : throw new PgClusterException(
         Reason.PoolerNotFound, $"no pooler is named {pooler}") { Target = pooler });
 
+    /// <summary>Has their keepers open what a pause needs, so that no pooler's clients wait for that at another one. False when one could not: its pause will say why.</summary>
+    public async Task<bool> PreparePauseAsync(IEnumerable<string> poolers, CancellationToken cancellationToken)
+    {
+        var all = Task.WhenAll(poolers.Select(async name => await Keeper(name).PreparePauseAsync(cancellationToken).ConfigureAwait(false)));
+        await all.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return all.IsCompletedSuccessfully;
+    }
+
     /// <summary>Pauses them under leases of that id, within the budgets of a failover.</summary>
     public Task PauseAsync(IReadOnlyCollection<string> poolers, string leaseId, string holder, FailoverConfig options, CancellationToken cancellationToken) =>
         AtOnce.EachAsync(poolers, name => Keeper(name).PauseAsync(leaseId, holder, options.PauseTimeout, options.PauseExpiry, cancellationToken));

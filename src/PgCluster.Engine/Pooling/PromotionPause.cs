@@ -68,9 +68,22 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
     {
         // The clients of a pooler that is late wait until their pause ends by itself, and no longer.
         using var budget = new CancellationTokenSource(config.Failover.PauseExpiry, time);
-        if ((await leading.ConfigureAwait(false)).Contains(pause.Pooler))
+        using (var asking = CancellationTokenSource.CreateLinkedTokenSource(budget.Token))
         {
-            await pause.Keeper.ConfirmTargetAsync(target, budget.Token).ConfigureAwait(false);
+            // A pooler that says it leads there needs no word of the store, which is busy now.
+            var confirmed = pause.Keeper.ConfirmTargetAsync(target, asking.Token);
+            await Task.WhenAny(confirmed, leading).ConfigureAwait(false);
+            try
+            {
+                if (confirmed.IsCompletedSuccessfully || (await leading.ConfigureAwait(false)).Contains(pause.Pooler))
+                {
+                    await confirmed.ConfigureAwait(false);
+                }
+            }
+            finally
+            {
+                await asking.CancelAsync().ConfigureAwait(false);
+            }
         }
 
         // For good: the lost leader's agent may be about to ask for the same pause, and would not live to end it.

@@ -49,13 +49,16 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
     public StoreEntry? this[string key] => snapshot.Entries.FirstOrDefault(e => e.Key == key);
 
     /// <summary>Reads it.</summary>
-    public static async Task<ClusterState> ReadAsync(IClusterStore store, ClusterConfig config, CancellationToken cancellationToken)
+    public static Task<ClusterState> ReadAsync(IClusterStore store, ClusterConfig config, CancellationToken cancellationToken) => ReadAsync(store, config, [], cancellationToken);
+
+    /// <summary>Reads it, and some keys more.</summary>
+    public static async Task<ClusterState> ReadAsync(IClusterStore store, ClusterConfig config, IReadOnlyList<string> more, CancellationToken cancellationToken)
     {
         var keys = new StoreKeys(config.Etcd.PrimaryKey);
         string[] small =
         [
             keys.Primary, StoreKeys.Leader, StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.Operation,
-            StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended,
+            StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended, .. more,
         ];
         return new(keys, await store.GetSnapshotAsync(small, StoreKeys.SuspendedNodes, keys.Lock, cancellationToken).ConfigureAwait(false));
     }

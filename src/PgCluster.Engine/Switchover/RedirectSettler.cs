@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 
@@ -32,6 +33,18 @@ internal sealed partial class RedirectSettler(
             // The next round looks again; what else the agent has to do must not wait for it.
             LogNotSettled(e.Message);
         }
+    }
+
+    /// <summary>The same for an agent that has read the store in this round: without a redirect there is nothing to look at.</summary>
+    public Task ReconcileAsync(ClusterState state, CancellationToken cancellationToken)
+    {
+        if (state[StoreKeys.Redirect] is not null)
+        {
+            return ReconcileAsync(state.Lock is not null, cancellationToken);
+        }
+
+        (_unattended, _search) = (null, null);
+        return Task.CompletedTask;
     }
 
     private async Task SettleAsync(bool locked, CancellationToken cancellationToken)

@@ -42,6 +42,36 @@ public sealed class EtcdDoubtTests(EtcdServerFixture fixture) : IClassFixture<Et
         Assert.Equal(new StoreEntry("/k", "late", write.Revision, late, 2), await Store.GetAsync("/k", Token));
     }
 
+    [Theory]
+    [InlineData("seen", false, "theirs")]
+    [InlineData("theirs", true, "ours")]
+    public async Task What_a_round_has_read_decides_no_write_once_somebody_else_has_written(string expected, bool isWritten, string stands)
+    {
+        await Store.PutAsync("/k", "seen", null, Token);
+        await Store.GetSnapshotAsync(["/k"], "/none/", "/lock", Token);
+        await using var other = new EtcdStore(Store.Client.Options, TimeProvider.System, NullLogger.Instance);
+        await other.PutAsync("/k", "theirs", null, Token);
+
+        var commit = await Store.CommitAsync([new StoreCondition.ValueIs("/k", expected)], [new StoreOperation.Put("/k", "ours")], Token);
+
+        Assert.Equal((isWritten, stands), (commit.Succeeded, (await Store.GetAsync("/k", Token))!.Value));
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_write_of_keys_that_a_round_has_read_needs_no_read_of_its_own()
+    {
+        await Store.GetSnapshotAsync(["/k"], "/none/", "/lock", Token);
+        await Store.CommitAsync([new StoreCondition.Absent("/k")], [new StoreOperation.Put("/k", "first")], Token);
+
+        // Only the first request loses its answer. Were that a read, the write would go the direct way and leave no doubt.
+        _cutter.LoseResponses();
+        var refusal = await Assert.ThrowsAsync<PgClusterException>(() => Store.CommitAsync([new StoreCondition.ValueIs("/k", "first")], [new StoreOperation.Put("/k", "second")], Token));
+
+        Assert.Contains("is not known", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal("second", (await Store.GetAsync("/k", Token))!.Value);
+    }
+
     [Fact]
     public async Task A_put_whose_answer_was_lost_is_not_done_again()
     {

@@ -82,13 +82,36 @@ public sealed class HealthMonitorTests : IAsyncDisposable
         await NextRoundAsync();
         await NextRoundAsync();
         Assert.Equal(HealthState.Healthy, _monitor.LocalState("G1"));
+        await NextRoundAsync();
         Down("G1");
         await NextRoundAsync();
         Assert.Equal(HealthState.Unhealthy, _monitor.LocalState("G1"));
         Assert.Equal(HealthState.Healthy, _monitor.LocalState("G2"));
         Assert.Equal(HealthState.Unknown, _monitor.LocalState("G9"));
         var vote = _written[^1].Votes.Single(v => v.Node == "G1");
-        Assert.Equal((0.0, 1000.0, false, false, "gone"), (vote.AttemptAgeMs, vote.SuccessAgeMs, vote.LocallyHealthy, vote.Agent, vote.Detail));
+        Assert.Equal((0.0, 2000.0, false, false, "gone"), (vote.AttemptAgeMs, vote.SuccessAgeMs, vote.LocallyHealthy, vote.Agent, vote.Detail));
+    }
+
+    [Theory]
+    [InlineData(10, true, new[] { 0, 0, 0, 1000, 0, 1000, 0 })]
+    [InlineData(10, false, new[] { 0, 0, 0, 0, 0, 0, 0 })]
+    [InlineData(6, true, new[] { 0, 0, 0, 0, 0, 0, 0 })]
+    public async Task Every_other_look_is_left_out_while_all_are_well_and_the_timeout_has_room(int failoverTimeout, bool areAllWell, int[] ages)
+    {
+        if (!areAllWell)
+        {
+            Down("G2");
+        }
+
+        var config = new ClusterConfig { Name = "c", Nodes = [Node("G1"), Node("G2")], Health = Times with { FailoverTimeout = TimeSpan.FromSeconds(failoverTimeout) } };
+        _run = new HealthMonitor("P1", config, _store, _peers, _time, _logger).RunAsync(_stop.Token);
+        await _time.WhenTimerAsync(Times.Interval);
+        while (_written.Count < ages.Length)
+        {
+            await NextRoundAsync();
+        }
+
+        Assert.Equal(ages, _written.Select(report => (int)report.Votes.Single(v => v.Node == "G1").AttemptAgeMs));
     }
 
     [Fact]
@@ -158,6 +181,7 @@ public sealed class HealthMonitorTests : IAsyncDisposable
         await NextRoundAsync();
         Assert.Equal((true, null), (End.HasPrimary, End.Lsn));
         Assert.True(_monitor.HearsAll);
+        await NextRoundAsync();
         Down("G1");
         await NextRoundAsync();
         Assert.Equal((true, new Lsn(200)), (End.HasPrimary, End.Lsn));

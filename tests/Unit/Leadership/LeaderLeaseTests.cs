@@ -269,7 +269,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
             _guard.Arm(TimeSpan.FromSeconds(1));
         }
 
-        Assert.False(await _leaderLease.TakeAsync(null, 2, null, [], [], Cancel));
+        Assert.False(await _leaderLease.TakeAsync(null, 2, null, [], [], null, Cancel));
 
         Assert.Equal("another", _store.Value(StoreKeys.Leader));
         Assert.True(_store.Leases[0].IsRevoked);
@@ -278,12 +278,42 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_lease_that_was_asked_for_early_counts_from_then_and_is_kept()
+    {
+        await using (var early = _leaderLease.AskEarly(Cancel))
+        {
+            _time.Advance(Look);
+            Assert.True(await _leaderLease.TakeAsync(null, 2, null, [], [], early, Cancel));
+        }
+
+        Assert.False(Assert.Single(_store.Leases).IsRevoked);
+        Assert.Equal(Timing.KillAfter, _guard.Deadline);
+    }
+
+    [Fact]
+    public async Task An_early_lease_that_no_take_followed_is_given_back()
+    {
+        await _leaderLease.AskEarly(Cancel).DisposeAsync();
+
+        Assert.True(Assert.Single(_store.Leases).IsRevoked);
+    }
+
+    [Fact]
+    public async Task An_early_lease_that_was_not_granted_is_asked_for_again()
+    {
+        await using var early = new EarlyLease(Task.FromException<IStoreLease>(new PgClusterException(Reason.StoreUnavailable, "away")));
+
+        Assert.True(await _leaderLease.TakeAsync(null, 2, null, [], [], early, Cancel));
+        Assert.False(Assert.Single(_store.Leases).IsRevoked);
+    }
+
+    [Fact]
     public async Task A_take_in_doubt_leaves_the_key_and_the_guard_to_run_out()
     {
         // Taken away, the key would let another node lead at once, while this one's server may be running.
         _store.LosesAnswers = true;
 
-        await Assert.ThrowsAsync<PgClusterException>(() => _leaderLease.TakeAsync(null, 2, null, [], [], Cancel));
+        await Assert.ThrowsAsync<PgClusterException>(() => _leaderLease.TakeAsync(null, 2, null, [], [], null, Cancel));
 
         Assert.NotNull(_store.Value(StoreKeys.Leader));
         Assert.False(_store.Leases[0].IsRevoked);
@@ -395,7 +425,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         Assert.False(_lost.Task.IsCompleted);
     }
 
-    private async Task TakeAsync() => Assert.True(await _leaderLease.TakeAsync(null, 1, new Lsn(1), [], [], Cancel));
+    private async Task TakeAsync() => Assert.True(await _leaderLease.TakeAsync(null, 1, new Lsn(1), [], [], null, Cancel));
 
     /// <summary>As <see cref="PassAsync"/>, while the lease is renewed.</summary>
     private async Task PassRenewedAsync(int looks)

@@ -7,6 +7,8 @@ public sealed class BeatTests
     [Theory]
     [InlineData(0, 1000, 1000)]
     [InlineData(30, 1000, 970)]
+    [InlineData(530, 1000, 470)]
+    [InlineData(530, 1500, 1470)]
     [InlineData(0, 1666, 1500)]
     [InlineData(497, 500, 503)]
     [InlineData(489, 500, 11)]

@@ -28,6 +28,23 @@ public sealed class PoolerTemplateTests : IDisposable
         "a = host=db.prod port=6000 dbname=orders x=<&>" + Tail,
         await RenderAsync("a = host={{.Host}} port={{ .Port }} dbname={{\t.Database}} x=<&>" + Tail));
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_template_that_was_sound_is_looked_at_anew_when_it_or_what_it_includes_changes(bool isIncluded)
+    {
+        var included = Path.Combine(_directory.FullName, "included.ini");
+        await File.WriteAllTextAsync(included, "", Token);
+        await File.WriteAllTextAsync(Template, "[databases]\napp = host={{.Host}} port={{.Port}}" + Tail + (isIncluded ? $"%include {included}\n" : ""), Token);
+        var template = new PoolerTemplate(Template, Config, "orders");
+        PrimaryAddress[] primaries = [Primary];
+        Assert.Null(await template.MistakeAsync(primaries, null, Token));
+
+        await File.AppendAllTextAsync(isIncluded ? included : Template, "no setting\n", Token);
+
+        Assert.Contains("neither a setting", await template.MistakeAsync(primaries, null, Token), StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task Host_is_not_escaped_for_html() => Assert.Equal(
         "a = host=fe80::1%eth0" + Tail,
