@@ -29,15 +29,15 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
         var (xunit, pester) = (new XunitSuite(repository, log), new PesterSuite(repository, pwsh, log));
         var (earlyXunit, earlyPester) = (new XunitSuite(repository, log, isBehind: true), new PesterSuite(repository, pwsh, log, isBehind: true));
 
-        // The agent's compiler uses one processor, and tests wait for their servers much of the time. So what needs no agent comes first, and three lanes run side by side.
-        // Pacemaker has its own, because this machine can be connected to one network of its hosts only.
+        // The agent's compiler uses one processor, and tests wait for their servers much of the time. So what needs no agent comes first, and xunit and Pester run side by side.
+        // Not with Pacemaker: this machine can be connected to one network of its hosts only, and on a busy one its moves are late.
         string[] early = selection.Depth is TestDepth.Quick or TestDepth.All ? [.. TestAreas.WithoutAgent] : [];
-        string[] apart = selection.Depth == TestDepth.All || selection.Areas.Contains("Pacemaker") ? ["Pacemaker"] : [];
         var files = selection.ForPester(pester.Files).ToLookup(f => TestAreas.OfPester(f).Area == "Pacemaker");
-        var lanes = await Task.WhenAll(XunitLaneAsync(), PesterLaneAsync(), PacemakerLaneAsync());
+        var lanes = await Task.WhenAll(XunitLaneAsync(), PesterLaneAsync());
         SuiteResult?[] results =
         [
             .. lanes.SelectMany(lane => lane),
+            await pester.RunAsync("pester-pacemaker", [.. files[true]], Budgets.Pester, cancellationToken),
             selection.Depth == TestDepth.All ? await new BenchRound(repository, await ready, log).RunAsync(cancellationToken) : null,
         ];
 
@@ -45,7 +45,7 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
         [
             await earlyXunit.RunAsync("unit", "Unit", selection, Budgets.Unit, EnvironmentWith(null), cancellationToken),
             await earlyXunit.RunAsync("integration-without-agent", "Integration", selection with { Only = early }, Budgets.Integration, EnvironmentWith(null), cancellationToken),
-            await xunit.RunAsync("integration", "Integration", selection with { Without = [.. early, .. apart] }, Budgets.Integration, await ready, cancellationToken),
+            await xunit.RunAsync("integration", "Integration", selection with { Without = early }, Budgets.Integration, await ready, cancellationToken),
         ];
 
         async Task<SuiteResult?[]> PesterLaneAsync()
@@ -54,12 +54,6 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
             await ready;
             return [first, await pester.RunAsync("pester", [.. files[false].Where(f => !TestAreas.IsWithoutAgent(f))], Budgets.Pester, cancellationToken)];
         }
-
-        async Task<SuiteResult?[]> PacemakerLaneAsync() =>
-        [
-            await xunit.RunAsync("integration-pacemaker", "Integration", selection with { Only = apart }, Budgets.Integration, await ready, cancellationToken),
-            await pester.RunAsync("pester-pacemaker", [.. files[true]], Budgets.Pester, cancellationToken),
-        ];
 
         var settled = new List<SuiteResult>();
         foreach (var result in results.OfType<SuiteResult>())

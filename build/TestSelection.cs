@@ -59,7 +59,7 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
         List<string> queries = [.. whole.Select(a => $"/*/{Namespace(a)}/[Run!=soak]")];
         if (traits is not null)
         {
-            var others = Without is [var one] ? $"!{Namespace(one)}" : string.Join('&', Without.Select(a => $"(!{Namespace(a)})"));
+            var others = string.Join('&', Without.Select(a => $"(!{Namespace(a)})"));
             queries.AddRange((Only?.Select(Namespace) ?? [others.Length > 0 ? others : "*"]).Select(namespaces => $"/*/{namespaces}/{traits}"));
         }
 
