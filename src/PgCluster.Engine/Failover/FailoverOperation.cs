@@ -18,6 +18,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 {
     // The poolers that lead to the target; false for one that somebody else has paused.
     private readonly ConcurrentDictionary<string, bool> _resumed = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, PgClusterException> _failedResumes = new(StringComparer.Ordinal);
 
     // Everything between the first pause and the promotion shares one deadline, which lies before the pauses expire: else clients would
     // be let through to a primary that is gone.
@@ -205,11 +206,11 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     private async Task<string> LeadAsync(string[] poolers, bool isLast, CancellationToken cancellationToken)
     {
         var unseen = new ConcurrentBag<string>();
-        var led = new ConcurrentDictionary<string, bool>(StringComparer.Ordinal);
         var target = new PoolerTarget(new PrimaryAddress(Target.Host, Target.Port));
         var began = Time.GetTimestamp();
         await AtOnce.EachAsync([.. poolers.Where(name => !_resumed.ContainsKey(name))], async name =>
         {
+            var isLed = false;
             try
             {
                 if (!await Poolers.Keeper(name).ConfirmTargetAsync(target, cancellationToken).ConfigureAwait(false))
@@ -217,12 +218,21 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
                     unseen.Add(name);
                 }
 
-                led[name] = true;
+                isLed = true;
                 _resumed[name] = await Poolers.ResumeAsync(name, Plan.Id, cancellationToken).ConfigureAwait(false);
             }
-            catch (PgClusterException) when (!isLast && led.ContainsKey(name))
+            catch (PgClusterException e) when (isLed)
             {
-                // It leads to the target: the next step asks it again to go on.
+                // It leads to the target: the next step, if there is one, asks it again to go on.
+                _failedResumes[name] = e;
+                if (isLast)
+                {
+                    throw;
+                }
+            }
+            catch (OperationCanceledException e) when (cancellationToken.IsCancellationRequested && (isLed || _failedResumes.ContainsKey(name)))
+            {
+                throw _failedResumes.GetValueOrDefault(name) ?? new PgClusterException(Reason.StepTimeout, $"the pooler leads to {Target.Name}, but was not resumed in time", e);
             }
             catch (OperationCanceledException e) when (cancellationToken.IsCancellationRequested)
             {

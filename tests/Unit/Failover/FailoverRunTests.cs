@@ -139,6 +139,29 @@ public sealed class FailoverRunTests : IDisposable
         Assert.EndsWith("app.ini, line 7", report.Error, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(true, "app: connection refused")]
+    [InlineData(false, "app: the pooler leads to pg02, but was not resumed in time")]
+    public async Task A_pooler_that_leads_to_the_new_primary_and_is_not_resumed_is_named_for_that(bool failsFirst, string expected)
+    {
+        _config = _config with { Failover = _config.Failover with { ResumeTimeout = TimeSpan.FromMilliseconds(300), PauseExpiry = TimeSpan.FromMilliseconds(600) } };
+        var calls = 0;
+        _keepers["app"].ResumeAsync(default, Token).ReturnsForAnyArgs(async c =>
+        {
+            if (++calls == 1 && failsFirst)
+            {
+                throw new PgClusterException(Reason.PoolerUnreachable, "connection refused");
+            }
+
+            await Task.Delay(Timeout.Infinite, c.ArgAt<CancellationToken>(1));
+            return true;
+        });
+
+        var report = await RunAsync(new FailoverRequest());
+
+        Assert.Equal((OperationOutcome.NeedsOperator, expected), (report.Outcome, report.Error));
+    }
+
     [Fact]
     public async Task A_promotion_whose_answer_is_lost_with_the_lock_is_reported_and_not_undone()
     {
