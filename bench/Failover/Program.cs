@@ -78,7 +78,7 @@ if (arguments.Json)
         floor_gap_ms = floorGaps.ToJson(),
         ours_gap_ms = ourGaps.ToJson(),
         ratio = Samples.Round(ratio),
-        ratio_allowed = 2.0,
+        ratio_allowed = 1.2,
         client_errors = measured.Sum(r => r.Report.ClientErrors),
         lost_commits = measured.Sum(r => r.Report.LostCommits),
         doubled_commits = measured.Sum(r => r.Report.DoubledCommits),
@@ -94,7 +94,7 @@ else
 {
     Console.Out.WriteLine($"Write gap of a planned failover, {arguments["writers"]} writers\n");
     BenchOutput.Table(floorGaps, ourGaps);
-    Console.Out.WriteLine(FormattableString.Invariant($"ratio of the medians: {ratio:0.00} (at most 2)\n"));
+    Console.Out.WriteLine(FormattableString.Invariant($"ratio of the medians: {ratio:0.00} (target: at most 1.2)\n"));
     Console.Out.WriteLine("Steps of the floor\n");
     BenchOutput.Table(steps[false]);
     Console.Out.WriteLine("Steps of ours, as its report says; clients wait from Pause to the end of Resume, and then until a standby streams\n");
