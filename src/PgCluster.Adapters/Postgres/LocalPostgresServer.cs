@@ -132,12 +132,11 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     {
         var began = _time.GetTimestamp();
         LetGoOfListeners();
-        if (FindPostmaster() is { } postmaster)
+        if (FindPostmaster() is { } postmaster && postmaster.Signal(mode == ShutdownMode.Immediate ? UnixSignal.Quit : UnixSignal.Interrupt))
         {
-            if (postmaster.Signal(mode == ShutdownMode.Fast ? UnixSignal.Interrupt : UnixSignal.Quit))
-            {
-                await WaitForExitAsync(postmaster, cancellationToken).ConfigureAwait(false);
-            }
+            await (mode == ShutdownMode.UntilCheckpoint
+                ? ShutdownCheckpoint.WaitAsync(postmaster, _options.DataDirectory, _time, cancellationToken)
+                : WaitForExitAsync(postmaster, cancellationToken)).ConfigureAwait(false);
         }
 
         var control = await ReadControlAsync(cancellationToken).ConfigureAwait(false);

@@ -28,7 +28,7 @@ internal interface IPostgresServer : IAsyncDisposable
     /// </summary>
     Task StartAsync(CancellationToken cancellationToken);
 
-    /// <summary>Stops the server and returns when its process is gone. Success when it does not run.</summary>
+    /// <summary>Stops the server and returns when its process is gone, or as <paramref name="mode"/> says. Success when it does not run.</summary>
     Task<PostgresShutdown> StopAsync(ShutdownMode mode, CancellationToken cancellationToken);
 
     /// <summary>CHECKPOINT.</summary>

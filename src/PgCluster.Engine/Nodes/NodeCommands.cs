@@ -61,7 +61,10 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
         NodeLog.Stopping(_node.Logger, operation.Id, target, expiry.TotalSeconds);
         ArmReturnTimer(operation.Id, status.PostmasterPid, expiry);
-        var shutdown = await _node.Server.StopAsync(ShutdownMode.Fast, cancellationToken).ConfigureAwait(false);
+
+        // A node can get the rest from the next primary. Any other reader of the WAL may have nobody else to ask.
+        var mode = status.Standbys.All(s => _node.Config.Nodes.Any(n => n.Name == s.Name)) ? ShutdownMode.UntilCheckpoint : ShutdownMode.Fast;
+        var shutdown = await _node.Server.StopAsync(mode, cancellationToken).ConfigureAwait(false);
 
         // The leadership stays with this node until the target takes it over: nobody else is to be elected meanwhile.
         if (shutdown.Clean && !await _node.Lease.YieldAsync(operation.Id, cancellationToken).ConfigureAwait(false))
@@ -109,6 +112,10 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         {
             await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
             timeline = await TimelineOfAsync(operation, upstream, cancellationToken).ConfigureAwait(false);
+            if (_node.Intent.StoppedFor is not null)
+            {
+                await FinishStopAsync(cancellationToken).ConfigureAwait(false);
+            }
 
             // Not with the caller's token: one that dies now must not leave a server behind that is a standby on disk and down. Until this is done
             // the return timer stays armed.
@@ -336,13 +343,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         var decision = await DecisionLog.DecideAsync(_node.Store, operationId, DecisionState.Abandoned, 0, [], cancellationToken).ConfigureAwait(false);
         var action = decision.State == DecisionState.Promoted && decision.Target != Name ? NodeAction.Follow : NodeAction.Start;
         NodeLog.Settled(_node.Logger, operationId, decision.State, action);
-        var status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
-        if (status.PostmasterPid != 0 && status.PostmasterPid == _node.Intent.EndsOnCommand)
-        {
-            // The operation did not wait for the end of its stop, and may have waited too long already. A start would wait for a server that never accepts connections again.
-            await StopForRestartAsync(new LeaderTiming(_node.Config.Leader.Ttl).StopBudget).ConfigureAwait(false);
-        }
-
+        var status = await FinishStopAsync(cancellationToken).ConfigureAwait(false);
         if (action == NodeAction.Start)
         {
             // It still leads, or does so again; and says that it does not yield any more, so that the operation's target cannot take over.
@@ -362,6 +363,18 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         _node.Intend(i => i.Settle());
         _node.Wake();
         return action;
+    }
+
+    /// <summary>An operation does not wait for the end of the postmaster that it stops, and that one never accepts connections again. Returns the server as it was found.</summary>
+    private async Task<PostgresStatus> FinishStopAsync(CancellationToken cancellationToken)
+    {
+        var status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
+        if (status.PostmasterPid != 0 && status.PostmasterPid == _node.Intent.EndsOnCommand)
+        {
+            await StopForRestartAsync(new LeaderTiming(_node.Config.Leader.Ttl).StopBudget).ConfigureAwait(false);
+        }
+
+        return status;
     }
 
     private async Task<UpstreamAddress> WithSlotAsync(UpstreamAddress upstream, CancellationToken cancellationToken)

@@ -8,6 +8,9 @@ internal enum ShutdownMode
 
     /// <summary>Ends at once; the next start recovers.</summary>
     Immediate,
+
+    /// <summary>As <see cref="Fast"/> for a primary, but the call returns once the shutdown checkpoint is written and all before it is archived. The postmaster may still be sending WAL then.</summary>
+    UntilCheckpoint,
 }
 
 /// <summary>What a data directory holds.</summary>

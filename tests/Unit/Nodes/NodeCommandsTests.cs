@@ -51,7 +51,7 @@ public sealed class NodeCommandsTests : IAsyncDisposable
             State = NodeState.Running, Role = NodeRole.Primary, PostmasterPid = 77, Timeline = 1, Standbys = [new ReplicationPeer("pg02", "streaming", SyncState.Sync, null, null, null)],
         };
         _server.ProbeAsync(Arg.Any<CancellationToken>()).Returns(serves, serves with { State = NodeState.Starting });
-        _server.StopAsync(ShutdownMode.Fast, Arg.Any<CancellationToken>()).Returns(async call =>
+        _server.StopAsync(Arg.Is<ShutdownMode>(mode => mode != ShutdownMode.Immediate), Arg.Any<CancellationToken>()).Returns(async call =>
         {
             await Task.Delay(Timeout.Infinite, call.Arg<CancellationToken>());
             return new PostgresShutdown(true, Lsn.Zero, 1);
