@@ -97,7 +97,7 @@ public sealed class ProxyTests(ClusterLab lab)
             await File.WriteAllTextAsync(template, text, Token);
         }
 
-        await Poll.UntilAsync("it is seen that it is gone", async () => (await lab.Cluster.CheckAsync(Token)).Any(c => c is { Name: "PoolerFollows", Status: CheckStatus.Passed }));
+        await UntilTemplateIsSoundAsync();
 
         bool IsIt(PreflightCheck check) => check is { Name: "PoolerFollows", Status: CheckStatus.Failed } && check.Evidence.Contains(expected, StringComparison.Ordinal);
     }
@@ -143,7 +143,12 @@ public sealed class ProxyTests(ClusterLab lab)
 
         Assert.Equal(lab.PortOf(await lab.PrimaryAsync()), await other);
         await lab.WaitUntilSoundAsync();
+        await UntilTemplateIsSoundAsync();
     }
+
+    // Until then the next test's failover would be refused.
+    private Task UntilTemplateIsSoundAsync() =>
+        Poll.UntilAsync("the mistake is seen to be gone", async () => (await lab.Cluster.CheckAsync(Token)).Any(c => c is { Name: "PoolerFollows", Status: CheckStatus.Passed }));
 
     private string Keeper() => lab.Config.Poolers.Single(p => p.Name == "app").Keeper.ToString();
 }
