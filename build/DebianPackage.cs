@@ -62,7 +62,9 @@ sealed class DebianPackage(Repository repository, TextWriter log)
                 control.Replace("@VERSION@", repository.Version, StringComparison.Ordinal).Replace("@ARCHITECTURE@", architecture, StringComparison.Ordinal)
                     .Replace("@SIZE@", size.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal),
                 cancellationToken);
-            await Tool.ReadAsync("dpkg-deb", ["--build", "--root-owner-group", root, package], log, cancellationToken);
+
+            // The default level takes four times as long, for a package that is a tenth smaller.
+            await Tool.ReadAsync("dpkg-deb", ["--build", "-Zxz", "-z1", "--root-owner-group", root, package], log, cancellationToken);
         }
         finally
         {
