@@ -24,7 +24,10 @@ try
 {
     BenchOutput.Progress("making three hosts with Pacemaker");
     await network.ConnectAsync(token);
-    var hosts = new PacemakerHosts(network, new PacemakerHostsOptions { Agents = true, AgentExecutable = TestAgent.Path });
+
+    // As docs/pacemaker.md has it for a busy machine: a slow move is to be measured, not taken back.
+    var settings = new Dictionary<string, string> { ["failover.migrate_timeout"] = "40s", ["failover.pause_expiry"] = "50s" };
+    var hosts = new PacemakerHosts(network, new PacemakerHostsOptions { Agents = true, AgentExecutable = TestAgent.Path, Settings = settings });
     await hosts.StartAsync(null, token);
     await using var cluster = ClusterConnection.Open(hosts.ConfigFile);
     for (var i = 0; i < arguments["rounds"]; i++)

@@ -10,7 +10,9 @@ Describe 'A cluster under Pacemaker' -Tag Cluster -Skip:(-not $possible) {
         $path = Get-PackedModule
         Import-Module $path
         $name = "pcmk$PID"
-        $playground = New-PgPlayground $name -Manager Pacemaker
+
+        # As docs/pacemaker.md has it for a busy machine.
+        $playground = New-PgPlayground $name -Manager Pacemaker -Setting @{ 'failover.migrate_timeout' = '40s'; 'failover.pause_expiry' = '50s' }
         $session = $playground | Connect-PgCluster
 
         function Wait-Calm {

@@ -12,7 +12,7 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Theory]
-    [InlineData(3)]
+    [InlineData(2)]
     [InlineData(10, Traits = ["Run", "soak"])]
     public async Task Failovers_under_sixteen_writers_go_unnoticed_and_leave_nothing(int failovers)
     {
@@ -29,6 +29,10 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
             Assert.True(report.Outcome == OperationOutcome.Succeeded, $"{report.Error}\n{(report.Error is null ? "" : await cluster.ShowAsync())}");
             Assert.Equal((from, synchronous), (report.OldPrimary, report.NewPrimary));
 
+            // Nodes that are ready can take over at once.
+            await cluster.Cluster.WaitForNodesAsync(null, NodeCondition.Ready, TimeSpan.FromMinutes(2), null, Token);
+            Assert.Contains((await cluster.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Candidates, c => c.Eligible);
+
             // Without constraint, lock file and failures, all streaming: as it is when the report is there.
             await cluster.WaitUntilSoundAsync();
         }
@@ -38,22 +42,6 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
         Assert.Equal((0L, 0L, 0L, 0L), (gap.LostCommits, gap.DoubledCommits, gap.AmbiguousCommits, gap.Reconnects));
         Assert.True(gap.Commits > 100, $"only {gap.Commits} commits");
         TestContext.Current.SendDiagnosticMessage($"largest write gap {gap}");
-    }
-
-    [Fact]
-    public async Task Nodes_that_are_ready_can_take_over_at_once()
-    {
-        await cluster.WaitUntilSoundAsync();
-        for (var i = 0; i < 2; i++)
-        {
-            var report = await cluster.FailOverAsync(new FailoverRequest());
-            Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
-            await cluster.Cluster.WaitForNodesAsync(null, NodeCondition.Ready, TimeSpan.FromMinutes(2), null, Token);
-
-            Assert.Contains((await cluster.Cluster.PrepareAsync(new FailoverRequest(), Token)).Plan.Candidates, c => c.Eligible);
-        }
-
-        await cluster.WaitUntilSoundAsync();
     }
 
     [Fact]

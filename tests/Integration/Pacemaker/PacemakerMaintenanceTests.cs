@@ -29,7 +29,8 @@ public sealed class PacemakerMaintenanceTests(PacemakerCluster cluster)
     public async Task A_suspension_ends_by_itself_and_maintenance_with_it()
     {
         await cluster.WaitUntilSoundAsync();
-        await cluster.Cluster.SuspendAsync(TimeSpan.FromSeconds(20), "patching", Me, force: false, Token);
+        await cluster.Cluster.SuspendAsync(TimeSpan.FromSeconds(8), "patching", Me, force: false, Token);
+        Assert.True((await ReadAsync()).InMaintenance);
         await PacemakerCluster.WaitUntilAsync("maintenance mode has ended", async () => !(await ReadAsync()).InMaintenance);
     }
 
