@@ -17,5 +17,8 @@ public sealed class FourNodesLab : ClusterLab
         ["roles.hook"] = "tee," + HookFile,
         ["etcd.timeout"] = "8s",
         ["failover.lock_timeout"] = "20s",
+
+        // Two of four observers are no majority until the votes of the lost ones have ended.
+        ["health.observer_timeout"] = "12s",
     };
 }

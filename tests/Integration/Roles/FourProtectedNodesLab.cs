@@ -15,5 +15,8 @@ public sealed class FourProtectedNodesLab : ClusterLab
         ["etcd.timeout"] = "8s",
         ["leader.ttl"] = "2m",
         ["failover.lock_timeout"] = "20s",
+
+        // Two of four observers are no majority until the votes of the lost ones have ended.
+        ["health.observer_timeout"] = "12s",
     };
 }
