@@ -7,14 +7,6 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
 {
     const int MostRepeated = 5;
 
-    /// <summary>How long the unit, integration and Pester suites may take. All of them, and a build, fit into what continuous integration has.</summary>
-    (TimeSpan Unit, TimeSpan Integration, TimeSpan Pester) Budgets => selection.Depth switch
-    {
-        TestDepth.Quick => (TimeSpan.FromMinutes(8), TimeSpan.FromMinutes(25), TimeSpan.FromMinutes(15)),
-        TestDepth.Soak => (TimeSpan.FromHours(3), TimeSpan.FromHours(8), TimeSpan.FromHours(1)),
-        _ => (TimeSpan.FromMinutes(10), TimeSpan.FromMinutes(75), TimeSpan.FromMinutes(45)),
-    };
-
     /// <summary>True when tests ran and none failed.</summary>
     public async Task<bool> RunAsync(CancellationToken cancellationToken)
     {
@@ -25,38 +17,8 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
 
         var packer = new Packer(repository, log);
         await packer.PackCmdletsAsync(cancellationToken);
-        var ready = PrepareAgentAsync(packer, cancellationToken);
-        var (xunit, pester) = (new XunitSuite(repository, log), new PesterSuite(repository, pwsh, log));
-        var (earlyXunit, earlyPester) = (new XunitSuite(repository, log, isBehind: true), new PesterSuite(repository, pwsh, log, isBehind: true));
-
-        // The agent's compiler uses one processor, and tests wait for their servers much of the time. So what needs no agent comes first, and xunit and Pester run side by side.
-        // Not with Pacemaker: this machine can be connected to one network of its hosts only, and on a busy one its moves are late.
-        string[] early = selection.Depth is TestDepth.Quick or TestDepth.All ? [.. TestAreas.WithoutAgent] : [];
-        var files = selection.ForPester(pester.Files).ToLookup(f => TestAreas.OfPester(f).Area == "Pacemaker");
-        var lanes = await Task.WhenAll(XunitLaneAsync(), PesterLaneAsync());
-        SuiteResult?[] results =
-        [
-            .. lanes.SelectMany(lane => lane),
-            await pester.RunAsync("pester-pacemaker", [.. files[true]], Budgets.Pester, cancellationToken),
-            selection.Depth == TestDepth.All ? await new BenchRound(repository, await ready, log).RunAsync(cancellationToken) : null,
-        ];
-
-        async Task<SuiteResult?[]> XunitLaneAsync() =>
-        [
-            await earlyXunit.RunAsync("unit", "Unit", selection, Budgets.Unit, EnvironmentWith(null), cancellationToken),
-            await earlyXunit.RunAsync("integration-without-agent", "Integration", selection with { Only = early }, Budgets.Integration, EnvironmentWith(null), cancellationToken),
-            await xunit.RunAsync("integration", "Integration", selection with { Without = early }, Budgets.Integration, await ready, cancellationToken),
-        ];
-
-        async Task<SuiteResult?[]> PesterLaneAsync()
-        {
-            var first = await earlyPester.RunAsync("pester-without-agent", [.. files[false].Where(TestAreas.IsWithoutAgent)], Budgets.Pester, cancellationToken);
-            await ready;
-            return [first, await pester.RunAsync("pester", [.. files[false].Where(f => !TestAreas.IsWithoutAgent(f))], Budgets.Pester, cancellationToken)];
-        }
-
         var settled = new List<SuiteResult>();
-        foreach (var result in results.OfType<SuiteResult>())
+        foreach (var result in await new TestSchedule(repository, pwsh, selection, PrepareAgentAsync(packer, cancellationToken), log).RunAsync(cancellationToken))
         {
             settled.Add(await RepeatAsync(result));
         }
@@ -98,7 +60,7 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
     // Other servers change nothing for unit tests and cmdlets.
     async Task<bool> RunWithServersAsync(string release, string? agent, CancellationToken cancellationToken)
     {
-        var result = await new XunitSuite(repository, log).RunAsync("integration", "Integration", selection, Budgets.Integration, EnvironmentWith(agent), cancellationToken)
+        var result = await new XunitSuite(repository, log).RunAsync("integration", "Integration", selection, selection.Budgets.Integration, EnvironmentWith(agent), cancellationToken)
             ?? throw new BuildException("these areas have no integration tests");
         result = await RepeatAsync(result);
         var isSound = Report([result]);

@@ -14,6 +14,17 @@ sealed record TestSelection(TestDepth Depth, IReadOnlyCollection<string> Areas)
     /// <summary>The areas that other parts have.</summary>
     public IReadOnlyList<string> Without { get; init; } = [];
 
+    /// <summary>How many collections of xunit run at once; null for what the project says.</summary>
+    public int? Slots { get; init; }
+
+    /// <summary>How long the unit, integration and Pester suites may take. All of them, and a build, fit into what continuous integration has.</summary>
+    public (TimeSpan Unit, TimeSpan Integration, TimeSpan Pester) Budgets => Depth switch
+    {
+        TestDepth.Quick => (TimeSpan.FromMinutes(8), TimeSpan.FromMinutes(25), TimeSpan.FromMinutes(15)),
+        TestDepth.Soak => (TimeSpan.FromHours(3), TimeSpan.FromHours(8), TimeSpan.FromHours(1)),
+        _ => (TimeSpan.FromMinutes(10), TimeSpan.FromMinutes(75), TimeSpan.FromMinutes(45)),
+    };
+
     /// <summary>Reads what stands behind <c>test</c>: nothing, --all, --soak, --changed, or --for and areas; before it perhaps --servers and a release.</summary>
     /// <exception cref="BuildException">It is something else, or no such area exists.</exception>
     public static async Task<TestSelection> ParseAsync(IReadOnlyList<string> words, Repository repository, TextWriter log, CancellationToken cancellationToken)

@@ -26,7 +26,8 @@ sealed class XunitSuite(Repository repository, TextWriter log, bool isBehind = f
         }
 
         log.WriteLine($"== {name}");
-        return await RunAsync(name, project, selection.Servers, filters, budget, environment, cancellationToken) with
+        string[] slots = selection.Slots is { } count ? ["-maxThreads", count.ToString(CultureInfo.InvariantCulture)] : [];
+        return await RunAsync(name, project, selection.Servers, [.. filters, .. slots], budget, environment, cancellationToken) with
         {
             Repeat = methods => RunAsync(name + "-again", project, selection.Servers, methods.SelectMany(m => (string[])["-method", m]), budget, environment, cancellationToken),
         };

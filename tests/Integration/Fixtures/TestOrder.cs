@@ -24,8 +24,8 @@ public sealed class TestOrder : ITestCaseOrderer, ITestMethodOrderer, ITestClass
     // What takes longest begins first, so that the short ones fill the gaps and no slot is idle at the end.
     private static readonly string[] First =
     [
-        nameof(PlainCluster), nameof(FastLeaderCluster), nameof(UpgradeCluster), nameof(MembersCluster), nameof(AvailabilityCluster),
-        nameof(RoleLoopTests), nameof(HandoverTests), nameof(RejoinTests), nameof(SwitchoverKilledTests),
+        nameof(PlainCluster), nameof(ManyNodesGroup), nameof(FastLeaderCluster), nameof(UpgradeCluster), nameof(MembersCluster), nameof(AvailabilityCluster),
+        nameof(PublishingGroup), nameof(RoleLoopTests), nameof(HandoverTests), nameof(RejoinTests), nameof(SwitchoverKilledTests),
     ];
 
     private static readonly string Seed = Environment.GetEnvironmentVariable("PGCLUSTER_TEST_ORDER") ?? "";

@@ -1,8 +1,5 @@
 namespace PgCluster.Tests.Integration.Roles;
 
-/// <summary>Clusters of so many nodes that nothing else runs beside them: each of their starts takes all there is of two cores for half a minute.</summary>
-[CollectionDefinition(Name, DisableParallelization = true)]
-public static class ManyNodesGroup
-{
-    public const string Name = "many nodes";
-}
+/// <summary>Clusters of so many nodes that two processors carry only one of them at a time.</summary>
+[CollectionDefinition]
+public sealed class ManyNodesGroup;
