@@ -4,6 +4,7 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Tests.Integration.Playground;
 
+[Collection(LoopbackPortsGroup.Name)]
 public sealed class LoopbackPortsTests
 {
     [Fact]
