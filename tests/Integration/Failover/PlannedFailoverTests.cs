@@ -14,7 +14,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
 
     [Theory]
     [InlineData(5)]
-    [InlineData(20, Traits = ["Run", "all"])]
+    [InlineData(20, Traits = ["Run", "soak"])]
     public async Task Failovers_under_sixteen_writers_go_unnoticed(int failovers)
     {
         await lab.WaitUntilSoundAsync();

@@ -12,28 +12,24 @@ namespace PgCluster.Tests.Integration.Roles;
 /// takes is in the test's output, and nothing is asserted about it.
 /// </summary>
 [Collection<ManyNodesGroup>]
-[Trait("Run", "all")]
+[Trait("Run", "soak")]
 public sealed class RoleSoakTests(SevenNodesLab lab) : IClassFixture<SevenNodesLab>
 {
+    private const int Rounds = 10;
+
     private static readonly TimeSpan Budget = TimeSpan.FromMinutes(4);
 
     private static CancellationToken Token => ClusterLab.Token;
 
-    [Fact]
-    public Task DQ_28_in_short() => SoakAsync(singles: 2, doubles: 1);
-
     [Fact(Explicit = true)]
-    [Trait("Run", "soak")]
-    public Task DQ_28_in_full() => SoakAsync(singles: 10, doubles: 10);
-
-    private async Task SoakAsync(int singles, int doubles)
+    public async Task DQ_28_no_commit_is_lost_while_nodes_go_and_come()
     {
         await AtRestAsync();
         await using var meter = await lab.StartWritersAsync(2);
-        await RepeatAsync(singles, StopAsync, "L", "S", "V");
+        await RepeatAsync(Rounds, StopAsync, "L", "S", "V");
         await RepeatAsync(1, KillAsync, "V");
-        await RepeatAsync(doubles, StopAsync, "LV", "VS", "SP");
-        await RepeatAsync(doubles, KillAsync, "LS", "VP", "LV");
+        await RepeatAsync(Rounds, StopAsync, "LV", "VS", "SP");
+        await RepeatAsync(Rounds, KillAsync, "LS", "VP", "LV");
         var gap = await meter.StopAsync(CancellationToken.None);
         Assert.True(gap.Commits > 0);
         Assert.Equal((0L, 0L), (gap.LostCommits, gap.DoubledCommits));
