@@ -22,25 +22,31 @@ sealed class BenchRound(Repository repository, IReadOnlyDictionary<string, strin
         ["Unplanned"] = ["--rounds", "1", "--warmup", "2", "--contender", "ours"],
     };
 
-    /// <summary>Runs them one after the other.</summary>
+    /// <summary>Runs them two at a time.</summary>
     public async Task<SuiteResult> RunAsync(CancellationToken cancellationToken)
     {
         log.WriteLine("== bench");
-        var result = new SuiteResult("bench", 0, 0, 0);
-        foreach (var project in Directory.EnumerateFiles(repository.Path("bench"), "*.csproj", SearchOption.AllDirectories).Select(f => Path.GetFileNameWithoutExtension(f)!).Order(StringComparer.Ordinal))
-        {
-            if (!Arguments.TryGetValue(project, out var arguments))
-            {
-                result = result.And($"{project} has no arguments for a short round: add them to build/BenchRound.cs");
-                continue;
-            }
+        var projects = Directory.EnumerateFiles(repository.Path("bench"), "*.csproj", SearchOption.AllDirectories).Select(f => Path.GetFileNameWithoutExtension(f)!).Order(StringComparer.Ordinal).ToArray();
+        var failures = new string?[projects.Length];
+        await Parallel.ForAsync(
+            0, projects.Length, new ParallelOptions { MaxDegreeOfParallelism = 2, CancellationToken = cancellationToken }, async (i, token) => failures[i] = await FailureOfAsync(projects[i], token));
+        return failures.OfType<string>().Aggregate(new SuiteResult("bench", failures.Count(f => f is null), 0, 0), (result, failure) => result.And(failure));
+    }
 
-            log.WriteLine($"-- {project}");
-            var exit = await Tool.RunAsync(Path.Combine(repository.Output(project), $"PgCluster.Bench.{project}.dll"), arguments, log, Budget, cancellationToken, environment);
-            result = exit is 0 or TooSlow ? result with { Passed = result.Passed + 1 }
-                : result.And(exit is null ? $"{project} did not finish within {Budget.TotalMinutes.ToString(CultureInfo.InvariantCulture)} minutes" : $"{project} ended with exit code {exit}");
+    /// <summary>Runs one; null when it ended well.</summary>
+    async Task<string?> FailureOfAsync(string project, CancellationToken cancellationToken)
+    {
+        if (!Arguments.TryGetValue(project, out var arguments))
+        {
+            return $"{project} has no arguments for a short round: add them to build/BenchRound.cs";
         }
 
-        return result;
+        log.WriteLine($"-- {project}");
+        return await Tool.RunAsync(Path.Combine(repository.Output(project), $"PgCluster.Bench.{project}.dll"), arguments, log, Budget, cancellationToken, environment) switch
+        {
+            0 or TooSlow => null,
+            null => $"{project} did not finish within {Budget.TotalMinutes.ToString(CultureInfo.InvariantCulture)} minutes",
+            var exit => $"{project} ended with exit code {exit}",
+        };
     }
 }

@@ -1,7 +1,9 @@
 using System.Security.Cryptography;
 using System.Text;
+using PgCluster.Tests.Integration.Access;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.Operations;
 using PgCluster.Tests.Integration.Postgres;
 using PgCluster.Tests.Integration.Roles;
 using PgCluster.Tests.Integration.Switchover;
@@ -26,6 +28,7 @@ public sealed class TestOrder : ITestCaseOrderer, ITestMethodOrderer, ITestClass
     [
         nameof(PlainCluster), nameof(ManyNodesGroup), nameof(FastLeaderCluster), nameof(UpgradeCluster), nameof(MembersCluster), nameof(AvailabilityCluster),
         nameof(PublishingGroup), nameof(RoleLoopTests), nameof(HandoverTests), nameof(RejoinTests), nameof(SwitchoverKilledTests),
+        nameof(PinnedOperationsTests), nameof(GuardedClusterTests), nameof(AgentRoleTests), nameof(FailsafeTests), nameof(ProtectedRolesTests),
     ];
 
     private static readonly string Seed = Environment.GetEnvironmentVariable("PGCLUSTER_TEST_ORDER") ?? "";
