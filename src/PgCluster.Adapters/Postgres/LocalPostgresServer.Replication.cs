@@ -193,6 +193,22 @@ internal sealed partial class LocalPostgresServer
         }
     }
 
+    public async Task SetAsync(IReadOnlyDictionary<string, string> settings, CancellationToken cancellationToken)
+    {
+        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            if (EditAutoConf_NeedsGate(conf => settings.Aggregate(false, (changed, s) => conf.Set(s.Key, s.Value) | changed)))
+            {
+                FindPostmaster()?.Signal(UnixSignal.Hangup);
+            }
+        }
+        finally
+        {
+            _gate.Release();
+        }
+    }
+
     public async Task SetSynchronousStandbysAsync(string value, CancellationToken cancellationToken)
     {
         const string Setting = "synchronous_standby_names";

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text.Json;
 using Npgsql;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Nodes;
@@ -22,22 +21,6 @@ internal sealed partial class LocalPostgresServer
 
     public Task AdvanceSlotsAsync(IReadOnlyList<ReplicationSlot> primarySlots, CancellationToken cancellationToken) =>
         WithSlotsAsync(slots => slots.AdvanceAsync(primarySlots, cancellationToken));
-
-    public async Task SetAsync(IReadOnlyDictionary<string, string> settings, CancellationToken cancellationToken)
-    {
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
-        try
-        {
-            if (EditAutoConf_NeedsGate(conf => settings.Aggregate(false, (changed, s) => conf.Set(s.Key, s.Value) | changed)))
-            {
-                FindPostmaster()?.Signal(UnixSignal.Hangup);
-            }
-        }
-        finally
-        {
-            _gate.Release();
-        }
-    }
 
     public async Task MarkLogicalSlotAsync(string slot, CancellationToken cancellationToken)
     {
@@ -85,38 +68,6 @@ internal sealed partial class LocalPostgresServer
             _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
         DurableFile.Delete(InData(FormerSlotsFile));
         return dropped?.Split(' ') ?? [];
-    }
-
-    public async Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken)
-    {
-        const string Databases = "SELECT json_agg(datname ORDER BY datname)::text FROM pg_database WHERE datallowconn AND NOT datistemplate";
-
-        // Only what lies on disk costs a look at its files.
-        const string Unlogged = """
-            SELECT string_agg(format('%s.%I.%I', current_database(), n.nspname, c.relname), E'\n' ORDER BY n.nspname, c.relname)
-            FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-            WHERE c.relpersistence = 'u' AND c.relkind IN ('r', 'S') AND pg_relation_size(c.oid) > 0
-            """;
-        var json = await RunSqlAsync(Databases, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
-        var tables = new List<string>();
-        foreach (var database in JsonDocument.Parse(json!).RootElement.EnumerateArray().Select(d => d.GetString()!))
-        {
-            var sql = new PostgresConnection(_options with { Database = database }, _time, _logger);
-            await using (sql.ConfigureAwait(false))
-            {
-                try
-                {
-                    tables.AddRange((await sql.ScalarAsync(Unlogged, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false))?.Split('\n') ?? []);
-                }
-                catch (Exception e) when (e is NpgsqlException or TimeoutException)
-                {
-                    // One that the agent may not enter says nothing against the others.
-                    PostgresLog.NotEntered(_logger, _options.NodeName, database, e.Message);
-                }
-            }
-        }
-
-        return tables;
     }
 
     /// <summary>A primary becomes a standby: whoever read from its slots reads elsewhere from now on.</summary>

@@ -30,7 +30,7 @@ internal static class ProbeQuery
           'standbys', (SELECT json_agg(json_build_object('name', application_name, 'state', state, 'sync', sync_state,
             'sent', sent_lsn, 'flush', flush_lsn, 'replay', replay_lsn) ORDER BY application_name) FROM pg_stat_replication),
           'slots', (SELECT json_agg(json_build_object('name', slot_name, 'logical', slot_type = 'logical', 'active', active,
-            'restart', restart_lsn, 'synced', to_jsonb(s) ->> 'invalidation_reason' IS NULL
+            'restart', restart_lsn, 'xmin_age', greatest(age(xmin), age(catalog_xmin)), 'synced', to_jsonb(s) ->> 'invalidation_reason' IS NULL
               AND coalesce((to_jsonb(s) ->> CASE WHEN r.recovery THEN 'synced' ELSE 'failover' END)::boolean, false)) ORDER BY slot_name)
             FROM pg_replication_slots s WHERE NOT temporary),
           'settings', (SELECT json_build_object(
@@ -42,6 +42,7 @@ internal static class ProbeQuery
             FROM pg_settings),
           'archiving', CASE WHEN current_setting('archive_mode') <> 'off' THEN (SELECT json_build_object(
             'waiting', (SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'),
+            'wait', (SELECT extract(epoch FROM clock_timestamp() - min(modification)) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'),
             'failing', coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false)) FROM pg_stat_archiver) END
         )::text
         FROM (SELECT pg_is_in_recovery() AS recovery) r LEFT JOIN pg_stat_wal_receiver w ON true
@@ -107,6 +108,7 @@ internal static class ProbeQuery
             ReplicationSettings = settings.GetProperty("replication").EnumerateObject().ToDictionary(s => s.Name, s => s.Value.GetString()!, StringComparer.Ordinal),
             PendingSettings = [.. Rows(settings, "pending").Select(s => new PendingSetting(s.GetProperty("name").GetString()!, s.GetProperty("value").GetString() ?? "", null))],
             ArchiveBacklog = archiving?.GetProperty("waiting").GetInt32() ?? 0,
+            ArchiveWaitSeconds = archiving is { } archiver ? ReadDouble(archiver, "wait") : null,
             ArchiverFailing = archiving?.GetProperty("failing").GetBoolean() ?? false,
         };
         return isStandby ? AsStandby(common, root, receiver) : AsPrimary(common, root);
@@ -175,6 +177,7 @@ internal static class ProbeQuery
         row.GetProperty("synced").GetBoolean())
     {
         RestartLsn = ReadLsn(row, "restart"),
+        XminAge = (long?)ReadDouble(row, "xmin_age"),
     };
 
     private static JsonElement? Object(JsonElement parent, string name) =>
@@ -187,5 +190,5 @@ internal static class ProbeQuery
         parent.GetProperty(name).GetString() is { } text ? Lsn.Parse(text) : null;
 
     private static double? ReadDouble(JsonElement parent, string name) =>
-        parent.GetProperty(name) is { ValueKind: JsonValueKind.Number } value ? Math.Max(0, value.GetDouble()) : null;
+        parent.TryGetProperty(name, out var value) && value.ValueKind == JsonValueKind.Number ? Math.Max(0, value.GetDouble()) : null;
 }

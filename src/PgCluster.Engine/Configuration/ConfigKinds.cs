@@ -67,6 +67,10 @@ static class ConfigKinds
     public static ConfigKind<ConfigList<string>> CertificateNames { get; } = new NamesKind(
         "names", "different names such as [\"ann\", \"backup.example.org\"], without control characters, or an empty array", name => name.Length > 0);
 
+    public static ConfigKind<ConfigList<string>> SlotNames { get; } = new NamesKind(
+        "slot names", "different slot names such as [\"barman\"], of up to 63 lower-case letters, digits and underscores and not beginning with pgcluster_, or an empty array",
+        name => name.Length is > 0 and < 64 && name.All(c => char.IsAsciiLetterLower(c) || char.IsAsciiDigit(c) || c == '_') && !name.StartsWith("pgcluster_", StringComparison.Ordinal));
+
     public static ConfigKind<ConfigList<string>> Networks { get; } = new NamesKind(
         "addresses", "different IP addresses or networks such as [\"10.0.0.5\", \"10.0.1.0/24\"], or an empty array", text => PgcmAccess.NetworkOf(text) is not null);
 

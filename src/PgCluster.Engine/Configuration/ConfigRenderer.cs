@@ -9,7 +9,10 @@ internal static class ConfigRenderer
 {
     // The first release refuses a file that has these, and a cluster has one file while an upgrade rolls: they are comments until somebody sets them.
     static readonly string[] Later =
-        ["tls.operators", "tls.data_loss_operators", "postgres.ca_file", "postgres.authentication", "agent.pgcm_clients", "rejoin.logical_slots", "poolers.ca_file"];
+    [
+        "tls.operators", "tls.data_loss_operators", "postgres.ca_file", "postgres.authentication", "agent.pgcm_clients", "rejoin.logical_slots", "poolers.ca_file",
+        "rejoin.keep_wal_limit", "rejoin.external_slots",
+    ];
 
     /// <summary>Writes every option.</summary>
     /// <param name="comments">

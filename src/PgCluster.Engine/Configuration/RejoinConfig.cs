@@ -12,6 +12,12 @@ internal sealed record RejoinConfig
     /// <summary>True when what is discarded is kept beside the data directory.</summary>
     public bool KeepCopy { get; init; }
 
+    /// <summary>Bytes of disk space for the WAL that rewinds and base backups discard.</summary>
+    public long KeepWalLimit { get; init; } = 1L << 30;
+
+    /// <summary>Physical replication slots of other programs that every node keeps.</summary>
+    public ConfigList<string> ExternalSlots { get; init; } = [];
+
     /// <summary>True when every server keeps WAL for every other node in a physical replication slot, and standbys stream through theirs.</summary>
     public bool Slots { get; init; } = true;
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Archive;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Operations;
@@ -76,7 +77,7 @@ internal static class FailoverChecks
             yield return check;
         }
 
-        yield return Archiver(primary, options);
+        yield return ArchiveChecks.Archiver(primary, options);
         yield return PauseBlockers(view, request.BlockerPolicy, options);
     }
 
@@ -103,17 +104,6 @@ internal static class FailoverChecks
         {
             yield return new("AgentAnswers", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"all {view.Nodes.Count} agents answer"));
         }
-    }
-
-    /// <summary>Whether the archiver would hold a shutdown up.</summary>
-    internal static PreflightCheck Archiver(NodeObservation primary, FailoverConfig options)
-    {
-        var backlog = primary.Postgres?.ArchiveBacklog ?? 0;
-        return primary.Postgres?.ArchiverFailing == true || backlog > options.MaxArchiveBacklog
-            ? new("Archiver", CheckStatus.Failed,
-                string.Create(CultureInfo.InvariantCulture, $"{backlog} WAL segments wait for archive_command{(primary.Postgres!.ArchiverFailing ? ", whose last run failed" : "")}; the limit is {options.MaxArchiveBacklog}"),
-                "a shutdown waits for the archiver: repair archive_command first")
-            : new("Archiver", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{backlog} WAL segments wait for archive_command"));
     }
 
     /// <summary>Whether sessions would keep a pooler from pausing.</summary>

@@ -1,5 +1,4 @@
 using System.Globalization;
-using PgCluster.Engine.Rejoin;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Failover;
@@ -14,7 +13,11 @@ internal static class WhatStaysBehind
     /// <param name="target">Who is to take over; null when nobody may.</param>
     internal static IEnumerable<PreflightCheck> Checks(ClusterView view, NodeObservation primary, string? target, FailoverRequest request)
     {
-        yield return Slots(primary, view.Nodes.FirstOrDefault(n => n.Name == target), request);
+        foreach (var slots in SlotChecks.Run(primary, view.Nodes.FirstOrDefault(n => n.Name == target), request))
+        {
+            yield return slots;
+        }
+
         yield return view.UnloggedTables.Count == 0
             ? new("UnloggedTables", CheckStatus.Passed, "no unlogged table has rows")
             : new("UnloggedTables", CheckStatus.Warning, $"unlogged tables are on {primary.Name} only and will be empty: {Listed(view.UnloggedTables)}",
@@ -32,20 +35,6 @@ internal static class WhatStaysBehind
             "give all nodes the same release of the system; after a change REINDEX on the primary, then ALTER DATABASE … REFRESH COLLATION VERSION", Reason.TargetNotEligible)
         : null;
 
-    private static PreflightCheck Slots(NodeObservation primary, NodeObservation? next, FailoverRequest request)
-    {
-        if (primary.Postgres is not { } server || LogicalSlots.LostWith(server, next?.Postgres) is not { Count: > 0 } lost)
-        {
-            return new("Slots", CheckStatus.Passed, "no logical slot would be lost");
-        }
-
-        return new("Slots", request.Force ? CheckStatus.Warning : CheckStatus.Failed,
-            $"logical slots of {primary.Name} are not on {next?.Name ?? "a standby"} and would be lost: {Listed(lost)}",
-            LogicalSlots.CanBeCopied(server)
-                ? "wait until it has copied them, for which their consumers have to read on: Test-PgCluster says how far that is. Or drop them, or accept their loss by -Force"
-                : string.Create(CultureInfo.InvariantCulture, $"drop them, or accept their loss by -Force and have their consumers begin anew: standbys copy them from PostgreSQL {LogicalSlots.FirstVersion} on"));
-    }
-
-    private static string Listed(IReadOnlyCollection<string> names) => string.Join(", ", names.Take(Named))
+    internal static string Listed(IReadOnlyCollection<string> names) => string.Join(", ", names.Take(Named))
         + (names.Count > Named ? string.Create(CultureInfo.InvariantCulture, $" and {names.Count - Named} more") : "");
 }

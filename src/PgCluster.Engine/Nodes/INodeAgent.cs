@@ -26,7 +26,7 @@ internal interface ICommonNodeAgent
     /// <summary>What the agent sees now.</summary>
     Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken);
 
-    /// <summary>What a failover would empty: see <see cref="IPostgresServer.GetUnloggedTablesAsync"/>.</summary>
+    /// <summary>What a failover would empty: see <see cref="IServerInspection.GetUnloggedTablesAsync"/>.</summary>
     Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken);
 
     /// <summary>Client sessions with a transaction open for longer than that.</summary>

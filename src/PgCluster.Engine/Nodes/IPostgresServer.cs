@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Nodes;
 /// The PostgreSQL of this very machine: what an agent can see of it and do to it. Errors are <see cref="PgClusterException"/> with
 /// <see cref="Reason.PostgresUnavailable"/> or, when the token ended first, <see cref="OperationCanceledException"/>.
 /// </summary>
-internal interface IPostgresServer : IAsyncDisposable
+internal interface IPostgresServer : IReplicationSlots, IServerInspection, IAsyncDisposable
 {
     /// <summary>Looks at process, data directory and, when it answers, the server itself. Never throws for a server that is down.</summary>
     Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken);
@@ -67,9 +67,6 @@ internal interface IPostgresServer : IAsyncDisposable
     /// <summary>Client sessions with an open transaction older than <paramref name="olderThan"/>, oldest first.</summary>
     Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken);
 
-    /// <summary>Unlogged tables and sequences that are not empty, of every database: DATABASE.SCHEMA.NAME. A failover empties them, for they are on the primary only.</summary>
-    Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken);
-
     /// <summary>Every session of a client, the agent's and the watchers' own left out, oldest first.</summary>
     Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken);
 
@@ -90,33 +87,8 @@ internal interface IPostgresServer : IAsyncDisposable
     /// </summary>
     Task KillAsync(CancellationToken cancellationToken);
 
-    /// <summary>
-    /// Makes the physical slots of these nodes that are missing, so that WAL is kept for them from now on, and drops those of ours
-    /// (<see cref="SlotName.Prefix"/>) that belong to none of them. On primary and standby. A slot that lost its WAL is made anew.
-    /// </summary>
-    /// <param name="nodes">The nodes that may stream from this server.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/> when two nodes would share a slot.</exception>
-    Task EnsureSlotsAsync(IReadOnlyCollection<string> nodes, CancellationToken cancellationToken);
-
-    /// <summary>
-    /// Moves the unused slots of ours forward on a standby, so that they keep no more than they must: to where the primary's slot of the same name is, or,
-    /// where that has none, to this server's own latest restart point.
-    /// </summary>
-    /// <param name="primarySlots">The primary's slots.</param>
-    Task AdvanceSlotsAsync(IReadOnlyList<ReplicationSlot> primarySlots, CancellationToken cancellationToken);
-
     /// <summary>Writes settings to postgresql.auto.conf, which wins over postgresql.conf, and has the server read them.</summary>
     Task SetAsync(IReadOnlyDictionary<string, string> settings, CancellationToken cancellationToken);
-
-    /// <summary>
-    /// Marks a logical slot of a primary, so that its standbys copy it (PostgreSQL 17 and later). That needs a moment without its consumer, whose connection is ended for it.
-    /// </summary>
-    Task MarkLogicalSlotAsync(string slot, CancellationToken cancellationToken);
-
-    /// <summary>
-    /// Drops the logical slots that a standby has from its time as a primary, and returns their names: nobody reads them any more, so they would keep WAL for ever, and no copy could take their place.
-    /// </summary>
-    Task<IReadOnlyList<string>> DropFormerSlotsAsync(CancellationToken cancellationToken);
 
     /// <summary>
     /// What <see cref="RejoinRule"/> decides by: this server, running or not, first, and then the upstream, which has to answer: as a standby asks it

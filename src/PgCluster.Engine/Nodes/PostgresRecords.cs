@@ -1,18 +1,5 @@
 namespace PgCluster.Engine.Nodes;
 
-/// <summary>How to stop a server: pg_ctl's modes without smart, which waits for clients for ever.</summary>
-internal enum ShutdownMode
-{
-    /// <summary>Ends sessions, writes the shutdown checkpoint, waits until standbys have it.</summary>
-    Fast = 0,
-
-    /// <summary>Ends at once; the next start recovers.</summary>
-    Immediate,
-
-    /// <summary>As <see cref="Fast"/> for a primary, but the call returns once the shutdown checkpoint is written and all before it is archived. The postmaster may still be sending WAL then.</summary>
-    UntilCheckpoint,
-}
-
 /// <summary>What a data directory holds.</summary>
 internal enum DataDirectoryState
 {
@@ -28,30 +15,6 @@ internal enum DataDirectoryState
     /// <summary>Files, but no database cluster.</summary>
     Other,
 }
-
-/// <summary>Where a standby streams from.</summary>
-/// <param name="Name">The upstream node's name.</param>
-/// <param name="Host">Its host.</param>
-/// <param name="Port">Its port.</param>
-/// <param name="Slot">Physical slot to stream through (primary_slot_name), which has to be there; empty for none, null to leave the setting as it is.</param>
-internal sealed record UpstreamAddress(string Name, string Host, int Port, string? Slot = null);
-
-/// <summary>A standby that was taken off its upstream.</summary>
-/// <param name="Timeline">Timeline it received last.</param>
-/// <param name="ReceivedLsn">Where what it has on disk ends: nothing beyond was or will be acknowledged by it.</param>
-/// <param name="ReplayedLsn">Where its replay stood when the budget ended or nothing was left to replay.</param>
-internal sealed record DetachedStandby(int Timeline, Lsn ReceivedLsn, Lsn ReplayedLsn);
-
-/// <summary>What a rewind or a clone did.</summary>
-/// <param name="Changed">False when pg_rewind found nothing to take back.</param>
-/// <param name="KeptDirectory">Where what was discarded lies now; null when nothing was kept.</param>
-internal sealed record RejoinResult(bool Changed, string? KeptDirectory);
-
-/// <summary>What pg_control says after a stop.</summary>
-/// <param name="Clean">True when the server shut down cleanly.</param>
-/// <param name="CheckpointLsn">Where the latest checkpoint record begins: after a clean stop, the shutdown checkpoint.</param>
-/// <param name="Timeline">Its timeline.</param>
-internal sealed record PostgresShutdown(bool Clean, Lsn CheckpointLsn, int Timeline);
 
 /// <summary>Everything an agent sees of its server at one moment.</summary>
 internal sealed record PostgresStatus
@@ -133,6 +96,14 @@ internal sealed record PostgresStatus
     /// <summary>archive_mode is on and the last attempt failed.</summary>
     public bool ArchiverFailing { get; init; }
 
+    /// <summary>Seconds for which the oldest WAL segment has waited for the archiver; null when none waits.</summary>
+    public double? ArchiveWaitSeconds { get; init; }
+
+    /// <summary>
+    /// Why this server may acknowledge a commit that none of its synchronous standbys has flushed, one clause for each cause. Null when that is unknown.
+    /// </summary>
+    public IReadOnlyList<string>? DurabilityGaps { get; init; }
+
     /// <summary>What the state was concluded from.</summary>
     public string Evidence { get; init; } = "";
 }
@@ -145,17 +116,6 @@ internal sealed record PostgresStatus
 /// <param name="FlushLsn">Flushed by the standby.</param>
 /// <param name="ReplayLsn">Replayed by the standby.</param>
 internal sealed record ReplicationPeer(string Name, string State, SyncState SyncState, Lsn? SentLsn, Lsn? FlushLsn, Lsn? ReplayLsn);
-
-/// <summary>A row of pg_replication_slots.</summary>
-/// <param name="Name">slot_name.</param>
-/// <param name="Logical">True for a logical slot.</param>
-/// <param name="Active">In use now.</param>
-/// <param name="Synced">From PostgreSQL 17 on. Of a primary: marked, so that standbys copy it. Of a standby: a copy that is complete.</param>
-internal sealed record ReplicationSlot(string Name, bool Logical, bool Active, bool Synced)
-{
-    /// <summary>The oldest WAL it keeps; null when it keeps none, or lost it to max_slot_wal_keep_size.</summary>
-    public Lsn? RestartLsn { get; init; }
-}
 
 /// <summary>A setting that waits for a restart.</summary>
 /// <param name="Name">The setting.</param>

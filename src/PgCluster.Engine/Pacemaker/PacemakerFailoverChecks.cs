@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Archive;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Nodes;
@@ -124,7 +125,7 @@ internal static class PacemakerFailoverChecks
 
         foreach (var check in primary.IsPgcm
             ? UnseenOnPrimary(primary, request)
-            : [.. WhatStaysBehind.Checks(view, primary, target, request), FailoverChecks.Archiver(primary, options), FailoverChecks.PauseBlockers(view, request.BlockerPolicy, options)])
+            : [.. WhatStaysBehind.Checks(view, primary, target, request), ArchiveChecks.Archiver(primary, options), FailoverChecks.PauseBlockers(view, request.BlockerPolicy, options)])
         {
             yield return check;
         }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Archive;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Operations;
@@ -70,7 +71,7 @@ internal static class RestartChecks
     private static IEnumerable<PreflightCheck> PrimaryChecks(ClusterView view, FailoverConfig options)
     {
         var request = new FailoverRequest();
-        yield return FailoverChecks.Archiver(view.Primary!, options);
+        yield return ArchiveChecks.Archiver(view.Primary!, options);
         yield return FailoverChecks.PauseBlockers(view, request.BlockerPolicy, options);
         foreach (var pooler in FailoverChecks.PoolersInUse(view))
         {

@@ -56,6 +56,8 @@ public sealed class EveryOptionIsReadTests
         ["rejoin.keep_copy"] = ("true", ""),
         ["rejoin.slots"] = ("false", ""),
         ["rejoin.logical_slots"] = ("false", ""),
+        ["rejoin.keep_wal_limit"] = ("\"2GiB\"", ""),
+        ["rejoin.external_slots"] = ("[\"barman\", \"site_b\"]", ""),
         ["rejoin.slot_wal_limit"] = ("\"1GiB\"", ""),
         ["failover.mode"] = ("\"advice\"", ""),
         ["failover.primary_crash"] = ("\"restart\"", ""),
@@ -185,7 +187,7 @@ public sealed class EveryOptionIsReadTests
         var standard = ConfigTexts.Load(File(option, withSample: false)).Config;
         // The variable says what the file without the sample says, so that only the flag can make the difference.
         var lower = Leaves(standard)[PropertyPath(path)]!;
-        var environment = path is "etcd.endpoints" or "roles.hook" or "tls.operators" or "tls.data_loss_operators" or "agent.pgcm_clients" || lower is "" ? [] : new Dictionary<string, string> { [option.EnvironmentVariable!] = AsVariable(lower) };
+        var environment = path is "etcd.endpoints" or "roles.hook" or "tls.operators" or "tls.data_loss_operators" or "agent.pgcm_clients" or "rejoin.external_slots" || lower is "" ? [] : new Dictionary<string, string> { [option.EnvironmentVariable!] = AsVariable(lower) };
 
         var actual = ConfigTexts.Load(File(option, withSample: false), environment, new() { [path] = AsText(path) });
 
