@@ -9,6 +9,9 @@ internal static class SlotChecks
 {
     internal static IEnumerable<PreflightCheck> Run(NodeObservation primary, NodeObservation? next, FailoverRequest request) => [Slots(primary, next, request)];
 
+    internal static IEnumerable<PreflightCheck> Run(ClusterView view, NodeObservation primary, NodeObservation? next, FailoverRequest request) =>
+        view.Nodes.Contains(primary) ? Run(primary, next, request) : [];
+
     private static PreflightCheck Slots(NodeObservation primary, NodeObservation? next, FailoverRequest request)
     {
         if (primary.Postgres is not { } server || LogicalSlots.LostWith(server, next?.Postgres) is not { Count: > 0 } lost)
