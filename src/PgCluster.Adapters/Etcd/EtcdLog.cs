@@ -9,7 +9,7 @@ internal static partial class EtcdLog
     [LoggerMessage(2100, LogLevel.Debug, "etcd {Method} at {Endpoint} failed: {Status} {Detail}", EventName = "etcd.try_failed")]
     public static partial void TryFailed(ILogger logger, string method, string endpoint, StatusCode status, string detail);
 
-    [LoggerMessage(2101, LogLevel.Warning, "A user is configured for etcd at {Endpoints}, but authentication is not enabled there",
+    [LoggerMessage(9201, LogLevel.Warning, "A user is configured for etcd at {Endpoints}, but authentication is not enabled there",
         EventName = "etcd.authentication_not_enabled")]
     public static partial void AuthenticationNotEnabled(ILogger logger, string endpoints);
 

@@ -59,6 +59,6 @@ internal sealed partial class LeasedKey(IClusterStore store, string key, TimeSpa
         }
     }
 
-    [LoggerMessage(5001, LogLevel.Warning, "{Key} could not be written: {Error}")]
+    [LoggerMessage(9301, LogLevel.Warning, "{Key} could not be written: {Error}")]
     private partial void LogFailed(string key, string error);
 }

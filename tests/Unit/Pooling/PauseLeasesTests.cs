@@ -290,7 +290,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
         late.Expiries[0]();
         late.Expiries[1]();
 
-        Assert.Equal(2, _logger.Entries.Count(entry => entry.Id == 2005));
+        Assert.Equal(2, _logger.Entries.Count(entry => entry.Id == 9005));
         Assert.Equal(PoolerState.Paused, keeper.Status.State);
         late.Expiries[2]();
         Assert.Equal("resume", await _console.NextCallAsync());
@@ -472,7 +472,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
         Assert.Equal("resume", await _console.NextCallAsync());
         Assert.Equal("resume", await _console.NextCallAsync());
         Assert.Equal("resumed", await _console.NextCallAsync());
-        Assert.Equal(2, _logger.Entries.Count(entry => entry.Id == 2003));
+        Assert.Equal(2, _logger.Entries.Count(entry => entry.Id == 9003));
     }
 
     [Fact]
@@ -552,7 +552,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
         }
 
         await disposing.WaitAsync(Budget, Token);
-        Assert.Contains(_logger.Entries, entry => entry.Id == 2007);
+        Assert.Contains(_logger.Entries, entry => entry.Id == 9007);
     }
 
     [Theory]
