@@ -113,7 +113,7 @@ internal static class SwitchoverCommand
     private static Command Complete() => Simple(
         "complete", "Ends the way back: the old database is left as it is.", (switchover, cancellationToken) => switchover.CompleteAsync(cancellationToken));
 
-    private static Command Reset() => Simple("reset", "Removes what an interrupted run left behind.", async (switchover, cancellationToken) =>
+    private static Command Reset() => Simple("reset", "Undoes an interrupted move and empties the target.", async (switchover, cancellationToken) =>
     {
         await switchover.ResetAsync(cancellationToken);
         return await switchover.GetStatusAsync(cancellationToken);

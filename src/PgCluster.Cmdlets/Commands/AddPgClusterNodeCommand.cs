@@ -39,7 +39,7 @@ public sealed class AddPgClusterNodeCommand : MembershipCmdlet
     [ValidateNotNullOrEmpty]
     public string? Http { get; set; }
 
-    /// <summary>File that takes the server's output; else one beside the data directory.</summary>
+    /// <summary>File that takes the server's output. The default is in /var/log/postgresql on Debian, else beside the data directory.</summary>
     [Parameter]
     [ValidateNotNull]
     public string LogFile { get; set; } = "";

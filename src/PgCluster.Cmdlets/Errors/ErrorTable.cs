@@ -123,7 +123,8 @@ public static class ErrorTable
         Reason.Cancelled => new(
             "Cancelled", ErrorCategory.OperationStopped, "Run the command again when you want it to go through."),
         Reason.NotSupportedHere => new(
-            "NotSupportedHere", ErrorCategory.NotImplemented, "Run it on Linux; the other cmdlets work everywhere."),
+            "NotSupportedHere", ErrorCategory.NotImplemented,
+            "The operating system, cluster manager, service manager or agent version does not support this. The message says which."),
         Reason.MissingProgram => new(
             "MissingProgram", ErrorCategory.NotInstalled, "Install the package that the message names."),
         Reason.PlaygroundFailed => new(
