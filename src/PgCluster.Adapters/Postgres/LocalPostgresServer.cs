@@ -80,6 +80,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
 
             return status with
             {
+                Restoring = IsRestoring(),
                 CopyObstacle = KnownCopyObstacle(postmaster),
                 OtherCollations = await _collations.ReadAsync(
                     postmaster.Pid, _options.DataDirectory, sql => _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken)).ConfigureAwait(false),
@@ -224,7 +225,8 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
                 State = control.IsClean || isFreshBackup ? NodeState.Stopped : NodeState.Crashed,
                 Data = DataDirectoryState.Cluster,
                 Role = RoleOnDisk(),
-                Timeline = control.Timeline,
+                Restoring = IsRestoring(),
+                Timeline = RoleOnDisk() == NodeRole.Primary ? OwnWal.NewestTimeline(_options.DataDirectory, control.Timeline) : control.Timeline,
                 Lsn = control.CheckpointLsn,
                 SystemIdentifier = control.SystemIdentifier.ToString(CultureInfo.InvariantCulture),
                 ServerVersion = PostgresBinaries.ReadMajor(_options.DataDirectory)?.ToString(CultureInfo.InvariantCulture),
@@ -267,6 +269,8 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         {
             State = isStarting ? NodeState.Starting : NodeState.Unknown,
             PostmasterPid = postmaster.Pid,
+            ShuttingDown = file is { Status: "stopping" },
+            RefusesAgent = !isStarting && cause is PostgresException or NpgsqlException { InnerException: null, IsTransient: false },
             Evidence = string.Create(
                 CultureInfo.InvariantCulture,
                 $"postmaster {postmaster.Pid} runs ({(file is { Status.Length: > 0 } ? file.Status : "starting")}) but does not answer: {Describe(cause)}"),
@@ -281,6 +285,8 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
 
     private NodeRole RoleOnDisk() =>
         File.Exists(InData(StandbySignal)) || File.Exists(InData("recovery.signal")) ? NodeRole.Standby : NodeRole.Primary;
+
+    private bool IsRestoring() => File.Exists(InData("recovery.signal")) && !File.Exists(InData(StandbySignal));
 
     private ProcessIdentity? FindPostmaster() =>
         _child is { Identity.IsRunning: true } child

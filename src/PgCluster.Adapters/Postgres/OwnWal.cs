@@ -51,6 +51,17 @@ internal sealed class OwnWal
         return new OwnWal(directory, control, last == newest ? history : ReadHistory(directory, last)) { End = end };
     }
 
+    /// <summary>The timeline that a stopped primary wrote last. After a promotion, pg_control has the previous one until the next checkpoint.</summary>
+    internal static int NewestTimeline(string dataDirectory, int inControlFile)
+    {
+        const ulong AnySegmentSize = 1 << 24;
+        var directory = Path.Combine(dataDirectory, "pg_wal");
+        return !Directory.Exists(directory) ? inControlFile : Directory.EnumerateFiles(directory)
+            .Select(file => WalSegment.Parse(Path.GetFileName(file), AnySegmentSize)?.Timeline ?? 0)
+            .Where(timeline => timeline > inControlFile && File.Exists(Path.Combine(directory, TimelineHistory.FileName(timeline))))
+            .DefaultIfEmpty(inControlFile).Max();
+    }
+
     /// <summary>The segments pg_rewind needs of this server: from the last checkpoint before the fork on. All of them when that cannot be found.</summary>
     internal IReadOnlyList<string> SegmentsSinceCheckpointBefore(Lsn fork)
     {

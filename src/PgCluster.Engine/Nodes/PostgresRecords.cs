@@ -34,6 +34,18 @@ internal sealed record PostgresStatus
     /// <summary>Write position of a primary, receive position of a standby; the latest checkpoint when down.</summary>
     public Lsn? Lsn { get; init; }
 
+    /// <summary>Flush position of a running primary: no crash takes the WAL before it away.</summary>
+    public Lsn? FlushLsn { get; init; }
+
+    /// <summary>True when the server answers the agent with an error, such as a refused login: it may be serving other clients.</summary>
+    public bool RefusesAgent { get; init; }
+
+    /// <summary>True while the postmaster is shutting down.</summary>
+    public bool ShuttingDown { get; init; }
+
+    /// <summary>True while the data directory has recovery.signal and no standby.signal: an operator is restoring it.</summary>
+    public bool Restoring { get; init; }
+
     /// <summary>Replay position of a standby.</summary>
     public Lsn? ReplayLsn { get; init; }
 
