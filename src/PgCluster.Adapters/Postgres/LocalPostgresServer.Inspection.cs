@@ -1,11 +1,14 @@
 using System.Text.Json;
 using Npgsql;
+using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <content>Facts that are too expensive for the regular probe.</content>
+/// <content>Facts for the checks of a cluster.</content>
 internal sealed partial class LocalPostgresServer
 {
+    private readonly DurabilityProbe _durability = new();
+
     public async Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken)
     {
         const string Databases = "SELECT json_agg(datname ORDER BY datname)::text FROM pg_database WHERE datallowconn AND NOT datistemplate";
@@ -36,5 +39,24 @@ internal sealed partial class LocalPostgresServer
         }
 
         return tables;
+    }
+
+    /// <summary>Completes a regular probe.</summary>
+    /// <param name="json">The result of <see cref="ProbeQuery.Sql"/>.</param>
+    private async Task<PostgresStatus> WithChecksAsync(PostgresStatus status, string json, CancellationToken cancellationToken) => status with
+    {
+        DurabilityGaps = await _durability.ReadAsync(json, status, sql => AskIfAllowedAsync(_sql, sql, cancellationToken)).ConfigureAwait(false),
+    };
+
+    private async Task<string?> AskIfAllowedAsync(PostgresConnection connection, string sql, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await connection.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
+        }
+        catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
+        {
+            return null;
+        }
     }
 }

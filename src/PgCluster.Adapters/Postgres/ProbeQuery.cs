@@ -33,7 +33,10 @@ internal static class ProbeQuery
             'restart', restart_lsn, 'xmin_age', greatest(age(xmin), age(catalog_xmin)), 'synced', to_jsonb(s) ->> 'invalidation_reason' IS NULL
               AND coalesce((to_jsonb(s) ->> CASE WHEN r.recovery THEN 'synced' ELSE 'failover' END)::boolean, false)) ORDER BY slot_name)
             FROM pg_replication_slots s WHERE NOT temporary),
+          'durability', {DurabilityProbe.Sql},
           'settings', (SELECT json_build_object(
+            'commit', max(setting) FILTER (WHERE name = 'synchronous_commit'
+              AND source IN ('default', 'environment variable', 'configuration file', 'command line')),
             'slot_keep', (max(setting) FILTER (WHERE name = 'max_slot_wal_keep_size'))::int,
             'limits', json_object_agg(name, setting) FILTER (WHERE name IN ('max_connections', 'max_worker_processes', 'max_wal_senders',
               'max_prepared_transactions', 'max_locks_per_transaction')),
@@ -183,7 +186,7 @@ internal static class ProbeQuery
     private static JsonElement? Object(JsonElement parent, string name) =>
         parent.GetProperty(name) is { ValueKind: JsonValueKind.Object } value ? value : null;
 
-    private static JsonElement.ArrayEnumerator Rows(JsonElement parent, string name) =>
+    internal static JsonElement.ArrayEnumerator Rows(JsonElement parent, string name) =>
         parent.GetProperty(name) is { ValueKind: JsonValueKind.Array } value ? value.EnumerateArray() : default;
 
     private static Lsn? ReadLsn(JsonElement parent, string name) =>

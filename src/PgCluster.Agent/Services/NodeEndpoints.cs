@@ -95,6 +95,8 @@ internal sealed class NodeEndpoints(
         text.Gauge("pgcluster_replay_lsn_bytes", "Replay position of a standby, in bytes.", status?.ReplayLsn?.Value ?? 0);
         text.Gauge("pgcluster_replay_lag_seconds", "Seconds since the last replayed commit while WAL is outstanding.", status?.ReplayLagSeconds ?? 0);
         text.Gauge("pgcluster_archive_backlog_segments", "WAL segments that wait for the archiver.", status?.ArchiveBacklog ?? 0);
+        text.Gauge("pgcluster_slot_xmin_age", "Age in transactions of the oldest xmin or catalog_xmin of a replication slot.",
+            status?.Slots.Max(s => s.XminAge) ?? 0);
         text.Gauge("pgcluster_suspended", "1 while the node is out of service.", node.IsSuspended ? 1 : 0);
         text.Gauge("pgcluster_store_reachable", "1 while the node's lease in etcd is alive.", node.StoreReachable ? 1 : 0);
         foreach (var pooler in poolers)

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Health;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Failover;
@@ -25,6 +26,11 @@ internal static class WhatStaysBehind
         if (view.Nodes.FirstOrDefault(n => n.Name == target) is { } next && Collations(next) is { } check)
         {
             yield return request.Force ? check with { Status = CheckStatus.Warning } : check;
+        }
+
+        foreach (var gap in view.Nodes.Where(n => n.Name == target).SelectMany(n => DurabilityCheckup.OfTarget(view, n)))
+        {
+            yield return gap;
         }
     }
 

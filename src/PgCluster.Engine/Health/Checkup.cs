@@ -25,7 +25,19 @@ internal static class Checkup
 
     /// <summary>Every check.</summary>
     public static IReadOnlyList<PreflightCheck> Run(CheckupFacts facts) =>
-        [.. Store(facts.View.Store), .. Agents(facts.View), .. Primary(facts), .. Standbys(facts.View), .. Agreement(facts), .. Clocks(facts), .. Automation(facts), .. AccessCheckup.Run(facts.Config, facts.OpenFiles), .. Servers(facts), .. PoolerCheckup.Run(facts)];
+    [
+        .. Store(facts.View.Store),
+        .. Agents(facts.View),
+        .. Primary(facts),
+        .. Standbys(facts.View),
+        .. DurabilityCheckup.Run(facts.View),
+        .. Agreement(facts),
+        .. Clocks(facts),
+        .. Automation(facts),
+        .. AccessCheckup.Run(facts.Config, facts.OpenFiles),
+        .. Servers(facts),
+        .. PoolerCheckup.Run(facts),
+    ];
 
     /// <summary>True when nothing failed; warnings are for people.</summary>
     public static bool IsSound(IEnumerable<PreflightCheck> checks) => checks.All(c => c.Status != CheckStatus.Failed);

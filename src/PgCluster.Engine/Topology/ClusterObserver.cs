@@ -98,6 +98,12 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
         }
     }
 
+    /// <summary>The whole cluster, with the expensive facts that the plan of a failover needs.</summary>
+    public Task<ClusterView> ObserveForFailoverAsync(FailoverRequest request, CancellationToken cancellationToken) => ObserveAsync(cancellationToken);
+
+    /// <summary>The whole cluster, with the expensive facts that the plan of a restart needs.</summary>
+    public Task<ClusterView> ObserveForRestartAsync(CancellationToken cancellationToken) => ObserveAsync(cancellationToken);
+
     /// <summary>Turns the agents' reports into rows: lag, synchronous state and upstream come from looking at all of them together.</summary>
     /// <param name="answers">Of each node what its agent answered, or why there is no answer.</param>
     /// <param name="suspended">The nodes out of service.</param>

@@ -43,6 +43,9 @@ internal sealed record ClusterView
     /// <summary>Sessions on the primary that would keep a pooler from pausing.</summary>
     public IReadOnlyList<PauseBlocker> Blockers { get; init; } = [];
 
+    /// <summary>Why <see cref="Blockers"/> could not be read; null when they were.</summary>
+    public string? BlockersUnknown { get; init; }
+
     /// <summary>What is on the primary only and would be empty after a failover; none where its agent cannot say.</summary>
     public IReadOnlyList<string> UnloggedTables { get; init; } = [];
 
@@ -96,6 +99,9 @@ internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgre
 
     /// <summary>True when its agent answers, whoever's it is.</summary>
     public bool Answers => Postgres is not null || IsPgcm;
+
+    /// <summary>True when its server accepts connections.</summary>
+    public bool AcceptsConnections => Node.State is NodeState.Running or NodeState.NotStreaming;
 
     /// <summary>True when its server runs as a primary, as its agent says.</summary>
     public bool IsRunningPrimary => Node is { Role: NodeRole.Primary, State: NodeState.Running };

@@ -43,7 +43,8 @@ public sealed class CheckupTests
         Assert.True(Checkup.IsSound(checks));
         Assert.Equal(
             [
-                "StoreQuorum", "AgentAnswers", "OnePrimary", "PublishedPrimary", "OneLeader", "LeaderGuarded", "StandbyStreams", "SlotRetention", "Consensus", "Clock", "NotSuspended",
+                "StoreQuorum", "AgentAnswers", "OnePrimary", "PublishedPrimary", "OneLeader", "LeaderGuarded", "StandbyStreams", "SlotRetention",
+                "CommitDurability", "Consensus", "Clock", "NotSuspended",
                 "AutomaticFailover", "Successor", "RecoveryTarget", "CanBeRewound", "CanBeCopied", "RetrieveRetry", "PoolerFollows", "QueryWaitTimeout", "QueryTimeout", "TransactionTimeout", "PoolMode", "ServerLoginRetry", "TcpUserTimeout", "PoolSize",
             ],
             checks.Select(c => c.Name));
@@ -184,7 +185,7 @@ public sealed class CheckupTests
 
     private static NodeObservation Observed(string name, NodeRole role, int timeline, NodeState state = NodeState.Running) => new(
         new ClusterNode { Cluster = "c", Name = name, Host = name, Port = 5432, Role = role, State = state, Timeline = timeline, Evidence = "seen" },
-        new PostgresStatus { State = state, Role = role, Timeline = timeline });
+        new PostgresStatus { State = state, Role = role, Timeline = timeline, DurabilityGaps = [] });
 
     private static NodeConfig Node(string name) => new() { Name = name, Host = name, Agent = new HostPort(name, 1), Http = new HostPort(name, 2) };
 }

@@ -57,7 +57,7 @@ internal static class SampleView
             },
             new PostgresStatus
             {
-                State = NodeState.Running, Role = role, Timeline = 5, Lsn = lsn, SystemIdentifier = "1",
+                State = NodeState.Running, Role = role, Timeline = 5, Lsn = lsn, SystemIdentifier = "1", DurabilityGaps = [],
                 SynchronousStandbyNames = role == NodeRole.Primary ? "ANY 1 (pg02, pg03)" : "",
                 Standbys = role == NodeRole.Primary ? [Peer("pg02", lsn), Peer("pg03", lsn)] : [],
             });
