@@ -64,7 +64,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         try
         {
             var json = await _sql.ScalarAsync(ProbeQuery.Sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
-            var status = ProbeQuery.Parse(json!, postmaster.Pid);
+            var status = await WithChecksAsync(ProbeQuery.Parse(json!, postmaster.Pid), json!, cancellationToken).ConfigureAwait(false);
             if (status.PendingSettings.Count > 0)
             {
                 status = ProbeQuery.WithPending(status, await ReadPendingAsync(cancellationToken).ConfigureAwait(false));

@@ -17,6 +17,7 @@ internal static class ProbeQuery
           'system', (SELECT system_identifier::text FROM pg_control_system()),
           'walfile', CASE WHEN NOT r.recovery THEN pg_walfile_name(pg_current_wal_lsn()) END,
           'written', CASE WHEN NOT r.recovery THEN pg_current_wal_lsn() END,
+          'flushed', CASE WHEN NOT r.recovery THEN pg_current_wal_flush_lsn() END,
           'timeline', CASE WHEN r.recovery AND w.status IS DISTINCT FROM 'streaming' THEN ({StandbySnapshot.NewestTimeline}) END,
           'received', CASE WHEN r.recovery THEN pg_last_wal_receive_lsn() END,
           'replayed', CASE WHEN r.recovery THEN pg_last_wal_replay_lsn() END,
@@ -127,6 +128,7 @@ internal static class ProbeQuery
         {
             Timeline = timeline,
             Lsn = lsn,
+            FlushLsn = ReadLsn(root, "flushed"),
             Evidence = string.Create(CultureInfo.InvariantCulture, $"accepts writes on timeline {timeline} at {lsn}"),
         };
     }

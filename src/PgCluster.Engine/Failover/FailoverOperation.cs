@@ -57,7 +57,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
             : new NativeFailover(cluster, request) { Certificate = certificate };
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
-        Decide(await Observer.ObserveAsync(cancellationToken).ConfigureAwait(false));
+        Decide(await Observer.ObserveForFailoverAsync(request, cancellationToken).ConfigureAwait(false));
 
     public OperationPlan Decide(ClusterView view)
     {

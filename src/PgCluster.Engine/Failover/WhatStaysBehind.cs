@@ -14,7 +14,7 @@ internal static class WhatStaysBehind
     /// <param name="target">Who is to take over; null when nobody may.</param>
     internal static IEnumerable<PreflightCheck> Checks(ClusterView view, NodeObservation primary, string? target, FailoverRequest request)
     {
-        foreach (var slots in SlotChecks.Run(primary, view.Nodes.FirstOrDefault(n => n.Name == target), request))
+        foreach (var slots in SlotChecks.Run(view, primary, view.Nodes.FirstOrDefault(n => n.Name == target), request))
         {
             yield return slots;
         }

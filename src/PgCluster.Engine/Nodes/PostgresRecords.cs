@@ -17,7 +17,7 @@ internal enum DataDirectoryState
 }
 
 /// <summary>Everything an agent sees of its server at one moment.</summary>
-internal sealed record PostgresStatus
+internal sealed partial record PostgresStatus
 {
     /// <summary>The condition.</summary>
     public required NodeState State { get; init; }

@@ -32,7 +32,7 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
     private TimeSpan ToRestart => Options.MigrateTimeout + Options.RestartTimeout + Options.FollowTimeout;
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
-        Decide(await Observer.ObserveAsync(cancellationToken).ConfigureAwait(false));
+        Decide(await Observer.ObserveForRestartAsync(cancellationToken).ConfigureAwait(false));
 
     public OperationPlan Decide(ClusterView view)
     {

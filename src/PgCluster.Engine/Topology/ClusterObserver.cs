@@ -60,6 +60,8 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
         {
             Cluster = config.Name,
             Manager = config.Manager,
+            SynchronousMode = config.Synchronous.Mode,
+            ExternalSlots = [.. config.Rejoin.ExternalSlots],
             Store = await health.ConfigureAwait(false),
             Nodes = await nodes.ConfigureAwait(false),
             Poolers = await poolers.ConfigureAwait(false),
@@ -70,7 +72,16 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
         }
 
         var state = await ClusterState.ReadAsync(store, config, cancellationToken).ConfigureAwait(false);
-        view = view with { PublishedPrimary = state.Published, Decision = state.Operation, Synchronous = state.Synchronous, Redirect = state.Redirect, Leader = state.Leader, Lock = state.Lock };
+        view = view with
+        {
+            PublishedPrimary = state.Published,
+            Decision = state.Operation,
+            Synchronous = state.Synchronous,
+            Redirect = state.Redirect,
+            Leader = state.Leader,
+            LastLeader = state.LastLeader,
+            Lock = state.Lock,
+        };
         if (view.Primary is { } primary)
         {
             var blockers = FromPrimaryAsync((agent, ct) => agent.GetOpenTransactionsAsync(config.Failover.BlockerAge, ct));

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Nodes;
@@ -15,6 +16,12 @@ internal sealed record ClusterView
 
     /// <summary>What holds the cluster together.</summary>
     public ClusterManager Manager { get; init; }
+
+    /// <summary>synchronous.mode of the observer's configuration.</summary>
+    public SynchronousMode SynchronousMode { get; init; } = SynchronousMode.Manual;
+
+    /// <summary>rejoin.external_slots of the observer's configuration.</summary>
+    public IReadOnlyList<string> ExternalSlots { get; init; } = [];
 
     /// <summary>The store's health.</summary>
     public required StoreHealth Store { get; init; }
@@ -56,6 +63,9 @@ internal sealed record ClusterView
 
     /// <summary>Who holds the leader's lease; null when nobody does.</summary>
     public LeaderRecord? Leader { get; init; }
+
+    /// <summary>The record of the last leader; null when no node has led.</summary>
+    public LastLeader? LastLeader { get; init; }
 
     /// <summary>The nodes that run as a primary: one in a sound cluster.</summary>
     public IEnumerable<NodeObservation> RunningPrimaries => Nodes.Where(n => n.IsRunningPrimary);

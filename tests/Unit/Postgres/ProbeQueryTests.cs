@@ -8,7 +8,7 @@ public sealed class ProbeQueryTests
 {
     private const string Primary = """
         {"recovery": false, "version": "15.18 (Debian 15.18-0+deb12u1)", "system": "7301234567890123456",
-         "walfile": "0000000C0000000100000002", "written": "1/2000028", "timeline": null, "received": null, "replayed": null,
+         "walfile": "0000000C0000000100000002", "written": "1/2000028", "flushed": "1/2000000", "timeline": null, "received": null, "replayed": null,
          "replay_age": null, "paused": false, "apply_delay": 0, "upstream_slot": "pgcluster_pg02", "sync_names": "FIRST 1 (pg02)", "receiver": null,
          "standbys": [{"name": "pg02", "state": "streaming", "sync": "sync", "sent": "1/2000028", "flush": "1/2000028", "replay": "1/2000000"},
                       {"name": "pg03", "state": "backup", "sync": "async", "sent": null, "flush": null, "replay": null}],
@@ -30,7 +30,7 @@ public sealed class ProbeQueryTests
         var status = ProbeQuery.Parse(Primary, 77);
         Assert.Equal((NodeState.Running, NodeRole.Primary, 77, 12), (status.State, status.Role, status.PostmasterPid, status.Timeline));
         Assert.Equal(("15.18", "7301234567890123456", "FIRST 1 (pg02)"), (status.ServerVersion, status.SystemIdentifier, status.SynchronousStandbyNames));
-        Assert.Equal(Lsn.Parse("1/2000028"), status.Lsn);
+        Assert.Equal((Lsn.Parse("1/2000028"), Lsn.Parse("1/2000000")), (status.Lsn, status.FlushLsn));
         Assert.Equal(
             [
                 new ReplicationPeer("pg02", "streaming", SyncState.Sync, Lsn.Parse("1/2000028"), Lsn.Parse("1/2000028"), Lsn.Parse("1/2000000")),
