@@ -33,7 +33,13 @@ internal static partial class LogicalSlots
         }
         else if (server.UpstreamSlot is { Length: > 0 } && leaderSlots.Any(s => s.Logical))
         {
-            (wanted["sync_replication_slots"], wanted["hot_standby_feedback"], wanted["wal_level"]) = ("on", "on", "logical");
+            (wanted["hot_standby_feedback"], wanted["wal_level"]) = ("on", "logical");
+
+            // wal_level needs a restart. PostgreSQL 17.0 to 17.5 shuts down when slot synchronization starts before that.
+            if (server.ReplicationSettings.GetValueOrDefault("wal_level") == "logical")
+            {
+                wanted["sync_replication_slots"] = "on";
+            }
         }
 
         return wanted.Where(s => server.ReplicationSettings.TryGetValue(s.Key, out var present) && present != s.Value && !server.PendingSettings.Any(p => p.Name == s.Key))

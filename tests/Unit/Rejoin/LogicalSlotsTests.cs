@@ -21,7 +21,7 @@ public sealed class LogicalSlotsTests
     };
 
     [Theory]
-    [InlineData("18.1", true, true, "hot_standby_feedback=on sync_replication_slots=on wal_level=logical")]
+    [InlineData("18.1", true, true, "hot_standby_feedback=on wal_level=logical")]
     [InlineData("16.4", true, true, "")]
     [InlineData(null, true, true, "")]
     [InlineData("18.1", false, true, "")]
@@ -40,6 +40,13 @@ public sealed class LogicalSlotsTests
             Role = NodeRole.Standby,
             ReplicationSettings = new Dictionary<string, string>(Server.ReplicationSettings) { ["hot_standby_feedback"] = "on" },
             PendingSettings = [new PendingSetting("wal_level", "replica", "logical")],
+        };
+        Assert.Equal("", Missing(Config, standby, [new ReplicationSlot("reports", true, true, true)]));
+
+        standby = standby with
+        {
+            ReplicationSettings = new Dictionary<string, string>(standby.ReplicationSettings) { ["wal_level"] = "logical" },
+            PendingSettings = [],
         };
         Assert.Equal("sync_replication_slots=on", Missing(Config, standby, [new ReplicationSlot("reports", true, true, true)]));
         Assert.Equal("", Missing(Config, standby with { UpstreamSlot = "" }, [new ReplicationSlot("reports", true, true, true)]));
