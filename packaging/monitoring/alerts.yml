@@ -84,6 +84,14 @@ groups:
           summary: WAL of {{ $labels.node }} of {{ $labels.cluster }} waits for the archiver
           description: Check archive_command. Above failover.max_archive_backlog a planned failover is refused.
 
+      - alert: PgClusterSlotHoldsRows
+        expr: pgcluster_slot_xmin_age > 50000000
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: A replication slot on {{ $labels.node }} of {{ $labels.cluster }} keeps VACUUM from removing rows
+          description: Test-PgCluster -Detailed names the slot, in the check SlotHorizon.
+
       - alert: PgClusterCertificateEnds
         expr: pgcluster_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         for: 10m

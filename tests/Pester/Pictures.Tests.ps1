@@ -99,6 +99,7 @@ Describe 'Monitoring' -Tag Cluster -Skip:$noPromtool {
         @{ Alert = 'StandbyNotStreaming'; Change = @{ '_streaming.*pg03' = 0 } }
         @{ Alert = 'StandbyLags'; Change = @{ '_lag_.*pg03' = 61 } }
         @{ Alert = 'ArchiveBacklog'; Change = @{ '_backlog.*pg01' = 17 } }
+        @{ Alert = 'SlotHoldsRows'; Change = @{ '_xmin_age.*pg01' = 60000000 } }
         @{ Alert = 'CertificateEnds'; Change = @{ '_certificate' = 86400 } }
         @{ Alert = 'ConfigurationsDiffer'; Change = @{ '_hash.*pg03' = 1 } }
         @{ Alert = 'NewTimeline'; Change = @{ '_timeline' = '1+0x35 2' } }

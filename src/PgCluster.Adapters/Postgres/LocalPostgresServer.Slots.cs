@@ -22,6 +22,14 @@ internal sealed partial class LocalPostgresServer
     public Task AdvanceSlotsAsync(IReadOnlyList<ReplicationSlot> primarySlots, CancellationToken cancellationToken) =>
         WithSlotsAsync(slots => slots.AdvanceAsync(primarySlots, cancellationToken));
 
+    public async Task<bool> ChangeSlotAsync(SlotChange change, CancellationToken cancellationToken)
+    {
+        var isMade = false;
+        await WithSlotsAsync(async slots => isMade = await slots.ChangeAsync(change, cancellationToken).ConfigureAwait(false))
+            .ConfigureAwait(false);
+        return isMade;
+    }
+
     public async Task MarkLogicalSlotAsync(string slot, CancellationToken cancellationToken)
     {
         // Only the replication protocol has it, in a form that the driver does not speak. It waits for whoever uses the slot, who is sent away when it does.

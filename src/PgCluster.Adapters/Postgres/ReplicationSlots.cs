@@ -5,13 +5,14 @@ using PgCluster.Engine.Rejoin;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>The physical slots of one server that keep WAL for the cluster's nodes.</summary>
+/// <summary>The physical slots of one server.</summary>
 internal sealed class ReplicationSlots
 {
     private const string List = $"""
         SELECT coalesce(json_agg(json_build_object('name', slot_name, 'active', active, 'lost', coalesce(wal_status = 'lost', false),
           'restart', restart_lsn)), '[]')::text
         FROM pg_replication_slots WHERE slot_type = 'physical' AND NOT temporary AND starts_with(slot_name, '{SlotName.Prefix}')
+          AND slot_name <> '{SlotName.Anchor}'
         """;
 
     private readonly Func<string, CancellationToken, Task<string?>> _run;
@@ -25,13 +26,12 @@ internal sealed class ReplicationSlots
         var there = await ReadAsync(cancellationToken).ConfigureAwait(false);
         foreach (var slot in there.Where(slot => !slot.Active && (slot.Lost || !wanted.Contains(slot.Name))))
         {
-            await TryAsync($"SELECT pg_drop_replication_slot('{slot.Name}')::text", cancellationToken).ConfigureAwait(false);
+            await ChangeAsync(new SlotChange.Drop(slot.Name), cancellationToken).ConfigureAwait(false);
         }
 
         foreach (var name in wanted.Except(there.Where(slot => slot.Active || !slot.Lost).Select(slot => slot.Name)))
         {
-            // Reserved at once: a slot that was never used keeps nothing otherwise.
-            await TryAsync($"SELECT pg_create_physical_replication_slot('{name}', true)::text", cancellationToken).ConfigureAwait(false);
+            await ChangeAsync(new SlotChange.Create(name), cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -48,11 +48,54 @@ internal sealed class ReplicationSlots
             var target = primarySlots.FirstOrDefault(other => !other.Logical && other.Name == slot.Name)?.RestartLsn ?? restartPoint;
             if (!slot.Active && slot.RestartLsn is { } at && at < target)
             {
-                await TryAsync(
-                    $"SELECT pg_replication_slot_advance('{slot.Name}', '{target}')::text FROM pg_replication_slots WHERE slot_name = '{slot.Name}' AND restart_lsn < '{target}' AND pg_last_wal_replay_lsn() > restart_lsn",
-                    cancellationToken).ConfigureAwait(false);
+                await ChangeAsync(new SlotChange.Advance(slot.Name, target), cancellationToken).ConfigureAwait(false);
             }
         }
+    }
+
+    internal async Task<bool> ChangeAsync(SlotChange change, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await _run(Statement(change), cancellationToken).ConfigureAwait(false) is not null;
+        }
+        catch (PostgresException e)
+            when (e.SqlState is PostgresErrorCodes.ObjectInUse or PostgresErrorCodes.UndefinedObject or PostgresErrorCodes.DuplicateObject)
+        {
+            // Somebody streams through it by now, or was faster: the next call sees how it is.
+            return false;
+        }
+    }
+
+    /// <summary>Each statement checks its own conditions, and returns a row only when it has changed the slot.</summary>
+    private static string Statement(SlotChange change)
+    {
+        var slot = $"'{change.Slot.Replace("'", "''", StringComparison.Ordinal)}'";
+        var idle = $"s.slot_name = {slot} AND s.slot_type = 'physical' AND NOT s.active";
+        const string Anchor = $"a.slot_name = '{SlotName.Anchor}' AND a.restart_lsn IS NOT NULL AND a.xmin IS NULL AND a.catalog_xmin IS NULL";
+        return change switch
+        {
+            // Starting from the anchor completes a ClearXmin that was interrupted after its drop.
+            SlotChange.Create => $"""
+                SELECT CASE WHEN EXISTS (SELECT FROM pg_replication_slots a WHERE {Anchor})
+                  THEN pg_copy_physical_replication_slot('{SlotName.Anchor}', {slot})::text
+                  ELSE pg_create_physical_replication_slot({slot}, true)::text END
+                """,
+            SlotChange.Drop => $"SELECT pg_drop_replication_slot(s.slot_name)::text FROM pg_replication_slots s WHERE {idle}",
+            SlotChange.Advance { To: var to } => $"""
+                SELECT pg_replication_slot_advance(s.slot_name, '{to}')::text FROM pg_replication_slots s
+                WHERE {idle} AND s.restart_lsn < '{to}' AND (NOT pg_is_in_recovery() OR pg_last_wal_replay_lsn() > s.restart_lsn)
+                """,
+
+            // OFFSET 0 fixes the order: drop, copy, advance.
+            SlotChange.ClearXmin => $"""
+                SELECT pg_replication_slot_advance({slot}, restart_lsn)::text FROM (
+                  SELECT restart_lsn, pg_copy_physical_replication_slot('{SlotName.Anchor}', {slot}) FROM (
+                    SELECT s.restart_lsn, pg_drop_replication_slot(s.slot_name) FROM pg_replication_slots s, pg_replication_slots a
+                    WHERE {idle} AND {Anchor} AND a.restart_lsn <= s.restart_lsn OFFSET 0) dropped OFFSET 0) copied
+                """,
+            _ => throw new ArgumentOutOfRangeException(nameof(change)),
+        };
     }
 
     private async Task<IReadOnlyList<Row>> ReadAsync(CancellationToken cancellationToken)
@@ -63,19 +106,6 @@ internal sealed class ReplicationSlots
             row.GetProperty("active").GetBoolean(),
             row.GetProperty("lost").GetBoolean(),
             Lsn.TryParse(row.GetProperty("restart").GetString(), out var lsn) ? lsn : null))];
-    }
-
-    private async Task TryAsync(string sql, CancellationToken cancellationToken)
-    {
-        try
-        {
-            await _run(sql, cancellationToken).ConfigureAwait(false);
-        }
-        catch (PostgresException e)
-            when (e.SqlState is PostgresErrorCodes.ObjectInUse or PostgresErrorCodes.UndefinedObject or PostgresErrorCodes.DuplicateObject)
-        {
-            // Somebody streams through it by now, or was faster: the next call sees how it is.
-        }
     }
 
     private sealed record Row(string Name, bool Active, bool Lost, Lsn? RestartLsn);

@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Failover;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Synchronous;
 
@@ -19,7 +20,8 @@ internal static class AdoptionChecks
         PreflightCheck[] checks =
         [
             .. InitializeChecks.Store(facts, "there is nothing to do; see Test-PgCluster"), .. InitializeChecks.Agents(facts), .. OnePrimary(primaries.Select(p => p.Name).ToArray()), .. OneSystem(servers.Select(n => (n.Name, n.Survey)).ToArray()),
-            .. Standbys(facts, primary), .. Names(facts, primary), .. Cascades(facts, primary), .. Waiting(facts, primary), .. Settings(facts), .. Access(facts), .. InitializeChecks.Services(facts), .. InitializeChecks.OtherManagers(facts),
+            .. Standbys(facts, primary), .. Names(facts, primary), .. Cascades(facts, primary), .. Waiting(facts, primary),
+            .. Successors(facts, primary), .. AdoptedSlots.Checks(facts, primary?.Name), .. Settings(facts), .. Access(facts), .. InitializeChecks.Services(facts), .. InitializeChecks.OtherManagers(facts),
         ];
         return new OperationPlan
         {
@@ -119,6 +121,15 @@ internal static class AdoptionChecks
             : new("SynchronousNames", CheckStatus.Failed, $"commits wait as {server.SynchronousStandbyNames} says, which names too few nodes: they would wait for ever for a standby that streams under its node's name",
                 $"on {primary!.Name} first: ALTER SYSTEM SET synchronous_standby_names = '{wanted.Text}'; SELECT pg_reload_conf()");
     }
+
+    /// <summary>Any standby may be promoted, and then its own synchronous_standby_names applies. Patroni sets it on the primary only.</summary>
+    private static IEnumerable<PreflightCheck> Successors(InitializeFacts facts, NodeConfig? primary) =>
+        facts.Nodes.FirstOrDefault(n => n.Name == primary?.Name)?.Survey?.Server is not { } server ? [] : facts.Nodes
+            .Where(n => n is { Node.NoFailover: false, Survey.Server: { Role: NodeRole.Standby, State: NodeState.Running } })
+            .Select(n => TargetSynchronousCheck.Run(
+                facts.Config.Synchronous.Mode, server.SynchronousStandbyNames, n.Name, n.Survey!.Server.SynchronousStandbyNames,
+                facts.Nodes.Select(o => o.Name)))
+            .OfType<PreflightCheck>();
 
     private static IEnumerable<PreflightCheck> Settings(InitializeFacts facts)
     {

@@ -11,6 +11,9 @@ namespace PgCluster.Engine.Membership;
 /// <param name="By">Who wrote it: user@host, or an agent.</param>
 internal sealed record ClusterIdentity(string SystemIdentifier, string Name, DateTimeOffset InitializedAt, string By)
 {
+    /// <summary>The member slots from before the adoption, which the agents replace; null when there were none.</summary>
+    public IReadOnlyList<FormerSlot>? FormerSlots { get; init; }
+
     /// <summary>True when that system identifier is known and not this cluster's.</summary>
     public bool IsForeign(string? systemIdentifier) => systemIdentifier is not null && systemIdentifier != SystemIdentifier;
 

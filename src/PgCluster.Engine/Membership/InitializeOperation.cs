@@ -15,6 +15,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
 
     private readonly Dictionary<string, DateTimeOffset?> _startedAt = new(StringComparer.Ordinal);
     private string? _system;
+    private IReadOnlyList<FormerSlot> _formerSlots = [];
 
     protected override string Purpose => Plan.Kind;
 
@@ -23,6 +24,8 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     private string[] All => [.. Config.Nodes.Select(n => n.Name)];
 
     private string[] Others => [.. All.Where(name => name != Plan.To)];
+
+    private string FormerSlotNames => string.Join(", ", _formerSlots.Select(s => s.Name));
 
     /// <summary>Until every agent has noticed a change.</summary>
     private TimeSpan ToNotice => Config.Agent.StateTtl + (10 * Config.Agent.ProbeInterval);
@@ -51,6 +54,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     {
         string[] renamed = [.. AdoptionChecks.Renamed(facts, Primary).Select(n => n.Name)];
         var system = facts.Nodes.First(n => n.Name == Plan.To).Survey!.Server.SystemIdentifier;
+        _formerSlots = AdoptedSlots.Find(facts);
         LockStep();
         Step("recheck", "are the servers still as the plan found them?", All, ToNotice, Guarded(RecheckAsync));
         Step("names", "let each standby stream under its node's name, by ALTER SYSTEM and a reload", renamed, Options.FollowTimeout,
@@ -58,6 +62,12 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         Step("identity", $"say that the cluster is database system {system}: its agents take over", null, Config.Etcd.Timeout,
             Guarded(IdentifyAsync), pointOfNoReturn: true);
         Step("lead", $"wait until {Primary.Name} leads and is published", [Primary.Name], ToNotice, Guarded(LeadAsync));
+        if (_formerSlots.Count > 0)
+        {
+            Step("slots", $"move each standby to its {SlotName.Prefix} slot, then drop {FormerSlotNames} on every node", All,
+                ToNotice + Options.FollowTimeout, Guarded(ReplaceSlotsAsync));
+        }
+
         Step("stream", "wait until every standby streams from it, and see that no server was restarted", Others is [] ? null : Others,
             Options.FollowTimeout, Guarded(ct => StreamAsync(Options.FollowTimeout, ct)));
     }
@@ -96,7 +106,8 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     {
         var facts = await LookAsync(cancellationToken).ConfigureAwait(false);
         var now = new InitializeOperation(Cluster, request).Decide(facts);
-        if (now.Steps.Count == 0 || now.To != Plan.To || !now.Steps.Select(s => (s.Name, s.Node)).SequenceEqual(Plan.Steps.Select(s => (s.Name, s.Node))))
+        if (now.Steps.Count == 0 || now.To != Plan.To || !(request.New || AdoptedSlots.Find(facts).SequenceEqual(_formerSlots))
+            || !now.Steps.Select(s => (s.Name, s.Node)).SequenceEqual(Plan.Steps.Select(s => (s.Name, s.Node))))
         {
             var changed = now.Checks.FirstOrDefault(c => c.Status == CheckStatus.Failed);
             throw new PgClusterException(changed?.Reason ?? Reason.PlanStale, changed is null ? "the servers have changed since the plan was made" : $"{changed.Name}: {changed.Evidence}");
@@ -134,7 +145,10 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
 
     private async Task<string> IdentifyAsync(CancellationToken cancellationToken)
     {
-        var identity = new ClusterIdentity(_system!, Config.Name, Time.GetUtcNow(), request.Actor);
+        var identity = new ClusterIdentity(_system!, Config.Name, Time.GetUtcNow(), request.Actor)
+        {
+            FormerSlots = _formerSlots.Count > 0 ? _formerSlots : null,
+        };
         var commit = await Store.CommitAsync(
             [
                 new StoreCondition.Absent(StoreKeys.Cluster),
@@ -159,6 +173,33 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         }
 
         return $"{Primary.Name} leads, and {wanted} is published";
+    }
+
+    /// <summary>The agents do the work (<see cref="AdoptedSlots"/>), and finish it even if this step does not.</summary>
+    private async Task<string> ReplaceSlotsAsync(CancellationToken cancellationToken)
+    {
+        var began = Time.GetTimestamp();
+        foreach (var node in All.Where(n => _startedAt[n] is not null))
+        {
+            while ((await ServerOfAsync(node, cancellationToken).ConfigureAwait(false)).Slots
+                .FirstOrDefault(s => !s.Logical && _formerSlots.Any(former => former.Name == s.Name)) is { } left)
+            {
+                if (Time.GetElapsedTime(began) > 0.9 * (ToNotice + Options.FollowTimeout))
+                {
+                    throw new PgClusterException(
+                        Reason.StepTimeout,
+                        $"{node} still has slot {left.Name}, which retains WAL. The agents keep trying; see their logs. An agent of an older "
+                        + "version does not replace slots: upgrade it with Update-PgDaemon")
+                    {
+                        Target = node,
+                    };
+                }
+
+                await Task.Delay(Poll, Time, cancellationToken).ConfigureAwait(false);
+            }
+        }
+
+        return $"{FormerSlotNames} dropped";
     }
 
     private async Task<string> StreamAsync(TimeSpan budget, CancellationToken cancellationToken)

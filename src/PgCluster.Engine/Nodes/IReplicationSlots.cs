@@ -20,6 +20,9 @@ internal interface IReplicationSlots
     /// <param name="primarySlots">The primary's slots.</param>
     Task AdvanceSlotsAsync(IReadOnlyList<ReplicationSlot> primarySlots, CancellationToken cancellationToken);
 
+    /// <summary>Makes one change. Returns false when the slot is in use or the change no longer applies.</summary>
+    Task<bool> ChangeSlotAsync(SlotChange change, CancellationToken cancellationToken);
+
     /// <summary>
     /// Marks a logical slot of a primary, so that its standbys copy it (PostgreSQL 17 and later). That needs a moment without its consumer, whose connection is ended for it.
     /// </summary>

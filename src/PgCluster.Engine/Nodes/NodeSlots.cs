@@ -1,10 +1,11 @@
+using PgCluster.Engine.Membership;
 using PgCluster.Engine.Rejoin;
 
 namespace PgCluster.Engine.Nodes;
 
 /// <summary>
-/// Keeps a node's physical slots as <see cref="SlotRule"/> has them, so that no standby falls off a leader it has yet to meet, and has the logical ones go along with the primary's role
-/// (<see cref="LogicalSlots"/>).
+/// Applies the rules for replication slots to the node's server: <see cref="SlotRule"/>, <see cref="AdoptedSlots"/>,
+/// <see cref="ExternalSlots"/>, <see cref="SlotHorizon"/> and <see cref="LogicalSlots"/>.
 /// </summary>
 internal sealed class NodeSlots
 {
@@ -17,9 +18,10 @@ internal sealed class NodeSlots
     private readonly NodeContext _node;
     private readonly HashSet<string> _givenUp = new(StringComparer.Ordinal);
     private readonly Dictionary<string, long> _marked = new(StringComparer.Ordinal);
+    private Dictionary<string, long> _idleSince = [];
     private Task _marking = Task.CompletedTask;
     private long _advancedAt;
-    private bool _failed;
+    private HashSet<string> _failures = [];
 
     public NodeSlots(NodeContext node) => _node = node;
 
@@ -41,31 +43,100 @@ internal sealed class NodeSlots
             }
         }
 
-        try
+        var now = _node.Time.GetTimestamp();
+        _idleSince = server.Slots.Where(s => !s.Active)
+            .ToDictionary(s => s.Name, s => _idleSince.GetValueOrDefault(s.Name, now), StringComparer.Ordinal);
+        var mayAdvance = _advancedAt == 0 || _node.Time.GetElapsedTime(_advancedAt) > BetweenAdvances;
+        _advancedAt = mayAdvance ? now : _advancedAt;
+        await RunAsync(Tasks(server, leaderSlots, kept, mayAdvance, cancellationToken)).ConfigureAwait(false);
+    }
+
+    private IEnumerable<Func<Task>> Tasks(
+        PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, IReadOnlyList<string> kept, bool mayAdvance,
+        CancellationToken cancellationToken)
+    {
+        var (config, self) = (_node.Config, _node.Self.Name);
+        var former = AdoptedSlots.Pending(_node.Cluster, _node.Time.GetUtcNow());
+        if (SlotRule.Differ(server, kept))
         {
-            if (SlotRule.Differ(server, kept))
-            {
-                await _node.Server.EnsureSlotsAsync(kept, cancellationToken).ConfigureAwait(false);
-            }
-
-            if (leaderSlots is not null && server.Role == NodeRole.Standby && (_advancedAt == 0 || _node.Time.GetElapsedTime(_advancedAt) > BetweenAdvances))
-            {
-                _advancedAt = _node.Time.GetTimestamp();
-                await _node.Server.AdvanceSlotsAsync(leaderSlots, cancellationToken).ConfigureAwait(false);
-            }
-
-            await KeepLogicalAsync(server, leaderSlots, cancellationToken).ConfigureAwait(false);
-            _failed = false;
+            yield return () => _node.Server.EnsureSlotsAsync(kept, cancellationToken);
         }
-        catch (PgClusterException e)
+
+        if (leaderSlots is not null && server.Role == NodeRole.Standby && mayAdvance)
         {
-            if (!_failed)
-            {
-                NodeLog.SlotsFailed(_node.Logger, e.Message);
-            }
-
-            _failed = true;
+            yield return () => _node.Server.AdvanceSlotsAsync(leaderSlots, cancellationToken);
         }
+
+        if (leaderSlots is not null && AdoptedSlots.MustMove(former, self, server, leaderSlots))
+        {
+            yield return () => MoveAsync(server.UpstreamSlot!, cancellationToken);
+        }
+
+        SlotChange[] changes =
+        [
+            .. AdoptedSlots.Changes(former, self, server, leaderSlots),
+            .. ExternalSlots.Changes(config.Rejoin, server, leaderSlots),
+            .. leaderSlots is null ? SlotRule.Bypassed(config, server) : [],
+            .. SlotHorizon.Changes(config.Rejoin, server, slot => _node.Time.GetElapsedTime(_idleSince[slot])),
+        ];
+        foreach (var change in changes.Where(c => mayAdvance || c is not SlotChange.Advance))
+        {
+            yield return () => ChangeAsync(change, cancellationToken);
+        }
+
+        yield return () => KeepLogicalAsync(server, leaderSlots, cancellationToken);
+    }
+
+    /// <summary>A task that fails, for example at max_replication_slots, must not block the one that frees a slot.</summary>
+    private async Task RunAsync(IEnumerable<Func<Task>> tasks)
+    {
+        var began = _node.Time.GetTimestamp();
+        HashSet<string> failures = [];
+        foreach (var task in tasks)
+        {
+            try
+            {
+                await task().ConfigureAwait(false);
+            }
+            catch (PgClusterException e)
+            {
+                if (failures.Add(e.Message) && !_failures.Contains(e.Message))
+                {
+                    NodeLog.SlotsFailed(_node.Logger, e.Message);
+                }
+
+                // A server that does not answer costs the agent's loop one timeout, not one for each slot.
+                if (_node.Time.GetElapsedTime(began) > _node.Config.Agent.ProbeInterval)
+                {
+                    break;
+                }
+            }
+        }
+
+        _failures = failures;
+    }
+
+    private async Task ChangeAsync(SlotChange change, CancellationToken cancellationToken)
+    {
+        switch (await _node.Server.ChangeSlotAsync(change, cancellationToken).ConfigureAwait(false) ? change : null)
+        {
+            case SlotChange.Create:
+                SlotLog.Created(_node.Logger, change.Slot);
+                break;
+            case SlotChange.Drop:
+                SlotLog.Dropped(_node.Logger, change.Slot);
+                break;
+            case SlotChange.ClearXmin:
+                SlotLog.XminCleared(_node.Logger, change.Slot);
+                break;
+        }
+    }
+
+    private Task MoveAsync(string former, CancellationToken cancellationToken)
+    {
+        var own = SlotName.Of(_node.Self.Name);
+        SlotLog.Moving(_node.Logger, former, own);
+        return _node.Server.SetAsync(new Dictionary<string, string> { ["primary_slot_name"] = own }, cancellationToken);
     }
 
     private async Task KeepLogicalAsync(PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, CancellationToken cancellationToken)

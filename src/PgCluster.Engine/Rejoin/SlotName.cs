@@ -3,14 +3,23 @@ namespace PgCluster.Engine.Rejoin;
 /// <summary>Names of the physical replication slots that keep WAL for the cluster's nodes.</summary>
 internal static class SlotName
 {
-    /// <summary>What the name of every slot of ours begins with; other slots are never touched.</summary>
+    /// <summary>What the name of every slot of ours begins with.</summary>
     public const string Prefix = "pgcluster_";
+
+    /// <summary>See <see cref="SlotHorizon"/>. No node has this slot, because a node's name begins with a letter or digit.</summary>
+    public const string Anchor = Prefix + "_anchor";
 
     // NAMEDATALEN less the final zero; a longer name would be cut off by the server and then be found nowhere.
     private const int MaxLength = 63;
 
     /// <summary>The longest name of a node that has a slot.</summary>
     public static int LongestNode => MaxLength - Prefix.Length;
+
+    /// <summary>True for a slot that PgCluster has named.</summary>
+    public static bool IsOurs(string slot) => slot.StartsWith(Prefix, StringComparison.Ordinal);
+
+    /// <summary>True for the slot of a present or former node.</summary>
+    public static bool IsOfNode(string slot) => IsOurs(slot) && slot != Anchor;
 
     /// <summary>The slot of a node: lower case letters, digits and underscores, as PostgreSQL has it.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/> when the name is too long.</exception>

@@ -31,20 +31,33 @@ internal static class SlotRule
     /// <summary>True when the server's slots are not those of <paramref name="kept"/>.</summary>
     public static bool Differ(PostgresStatus server, IReadOnlyCollection<string> kept)
     {
-        var there = server.Slots.Where(s => !s.Logical && s.Name.StartsWith(SlotName.Prefix, StringComparison.Ordinal)).ToArray();
+        var there = server.Slots.Where(s => !s.Logical && SlotName.IsOfNode(s.Name)).ToArray();
         return there.Any(s => s.RestartLsn is null) || !there.Select(s => s.Name).ToHashSet(StringComparer.Ordinal).SetEquals(kept.Select(SlotName.Of));
     }
 
     /// <summary>
     /// The slot of the leader that <paramref name="self"/> is to stream through, when the leader keeps one for it; empty for none, for a slot that is not there ends
-    /// streaming. Null, as it is, where an operator has set one that is none of ours.
+    /// streaming. Null, for no change, while the standby uses an operator's slot that the leader has too.
     /// </summary>
-    public static string? ToStreamThrough(ClusterConfig config, string self, PostgresStatus server, IReadOnlyList<ReplicationSlot> leaderSlots) =>
-        HasForeignSlot(server) ? null
-            : config.Rejoin.Slots && SlotName.Of(self) is var own && leaderSlots.Any(s => !s.Logical && s.Name == own && s.RestartLsn is not null) ? own
-            : "";
+    public static string? ToStreamThrough(ClusterConfig config, string self, PostgresStatus server, IReadOnlyList<ReplicationSlot> leaderSlots)
+    {
+        var own = config.Rejoin.Slots && HasSlotOf(self, leaderSlots) ? SlotName.Of(self) : null;
+        return !HasForeignSlot(server) ? own ?? "" : leaderSlots.Any(s => s.Name == server.UpstreamSlot) ? null : own;
+    }
 
-    /// <summary>True when the standby streams through a slot that is none of ours, which stays as it is.</summary>
-    public static bool HasForeignSlot(PostgresStatus server) =>
-        server.UpstreamSlot is { Length: > 0 } present && !present.StartsWith(SlotName.Prefix, StringComparison.Ordinal);
+    /// <summary>Advances the primary's idle slots whose nodes stream through another slot or none. They would retain WAL without limit.</summary>
+    public static IEnumerable<SlotChange> Bypassed(ClusterConfig config, PostgresStatus primary) =>
+        from node in config.Nodes
+        where config.Rejoin.Slots
+        let flushed = primary.Standbys.Where(s => s.Name == node.Name).Min(s => s.FlushLsn)
+        from slot in primary.Slots
+        where slot.Name == SlotName.Of(node.Name) && !slot.Active && slot.RestartLsn < flushed
+        select new SlotChange.Advance(slot.Name, flushed!.Value);
+
+    /// <summary>True when one of these slots is the node's and retains WAL.</summary>
+    public static bool HasSlotOf(string node, IReadOnlyList<ReplicationSlot> slots) =>
+        slots.Any(s => s is { Logical: false, RestartLsn: not null } && s.Name == SlotName.Of(node));
+
+    /// <summary>True when the standby streams through a slot that is none of ours.</summary>
+    public static bool HasForeignSlot(PostgresStatus server) => server.UpstreamSlot is { Length: > 0 } present && !SlotName.IsOurs(present);
 }

@@ -29,6 +29,28 @@ public sealed class SlotCheckupTests
         Assert.Contains(remedy, check.Remedy, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("pgcluster_pg03", false, 1_000_000, CheckStatus.Passed)]
+    [InlineData("pgcluster_pg03", false, 1_000_001, CheckStatus.Warning)]
+    [InlineData("pgcluster_pg03", true, 1_000_001, CheckStatus.Passed)]
+    [InlineData("pgcluster_pg03", true, 50_000_001, CheckStatus.Warning)]
+    [InlineData("site_b", false, 50_000_001, CheckStatus.Warning)]
+    public void An_old_xmin_is_named_with_its_slot_and_node(string name, bool active, long age, CheckStatus status)
+    {
+        var view = View("pg02", s => s with { Slots = [new ReplicationSlot(name, false, active, false) { XminAge = age }] });
+        var check = SlotCheckup.Run(view).Single(c => c.Name == "SlotHorizon");
+        Assert.Equal(status, check.Status);
+        Assert.Contains($"{name} on pg02", check.Evidence, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_copy_of_a_declared_slot_is_not_taken_for_a_forgotten_one()
+    {
+        var view = View("pg02", s => s with { Slots = [Reports with { Logical = false }] });
+        Assert.Contains(SlotCheckup.Run(view), c => c.Status == CheckStatus.Warning);
+        Assert.DoesNotContain(SlotCheckup.Run(view with { ExternalSlots = ["reports"] }), c => c.Status != CheckStatus.Passed);
+    }
+
     private static ClusterView View(string changed, Func<PostgresStatus, PostgresStatus> change) => new()
     {
         Cluster = "c",

@@ -58,6 +58,11 @@ public sealed class InitializePlanTests
         { "SynchronousNames", CheckStatus.Failed, Facts(With(Primary(), s => s with { SynchronousStandbyNames = "walreceiver" }), Standby() with { StreamsAs = "walreceiver" }) },
         { "SynchronousNames", CheckStatus.Failed, Facts(With(Primary(), s => s with { SynchronousStandbyNames = "ANY 2 (pg02, x)" }), Standby()) },
         { "SynchronousNames", CheckStatus.Warning, Facts(With(Primary(), s => s with { SynchronousStandbyNames = "ANY 1 (pg02, x)" }), Standby()) },
+        { "TargetSynchronous", CheckStatus.Warning, Facts(With(Primary(), s => s with { SynchronousStandbyNames = "pg02" }), Standby()) },
+        { "TargetSynchronous", CheckStatus.Failed, Facts(Primary(), With(Standby(), s => s with { SynchronousStandbyNames = "pg02" })) },
+        { "MemberSlots", CheckStatus.Failed, Facts(Primary(), With(Standby(), s => s with { UpstreamSlot = "old" })) },
+        { "MemberSlots", CheckStatus.Failed, Facts(WithSlots(Primary(), "pg02") with { MaxReplicationSlots = 1 }, Standby()) },
+        { "UndeclaredSlots", CheckStatus.Warning, Facts(WithSlots(Primary(), "barman"), Standby()) },
         { "CanBeCopied", CheckStatus.Warning, Facts(Primary() with { Server = Primary().Server with { CopyObstacle = "a mount point" } }, Standby()) },
         { "AgentRights", CheckStatus.Warning, Facts(Primary() with { MissingRights = ["pg_checkpoint"] }, Standby()) },
         { "CanBeRewound", CheckStatus.Warning, Facts(Primary() with { CanBeRewound = false }, Standby()) },
@@ -115,6 +120,21 @@ public sealed class InitializePlanTests
         Assert.Equal("pg03 streams from 10.0.0.2:5432 and not from the primary: from now on every node streams from pg01 itself", check.Evidence);
         Assert.Equal("pg03", plan.Steps.Single(s => s.Name == "names").Node);
     }
+
+    [Fact]
+    public void The_plan_names_the_member_slots_that_it_replaces_and_no_others()
+    {
+        var standby = With(WithSlots(Standby(), "pg01", "barman"), s => s with { UpstreamSlot = "repmgr_slot_2" });
+        var facts = Facts(WithSlots(Primary(), "repmgr_slot_2", "barman"), standby);
+
+        Assert.Equal([new FormerSlot("pg01", null), new FormerSlot("repmgr_slot_2", "pg02")], AdoptedSlots.Find(facts));
+        Assert.Contains(Plans.Of(facts, new InitializeRequest()).Steps, s => s.Name == "slots");
+        Assert.Empty(AdoptedSlots.Find(facts with { Config = Config with { Rejoin = new RejoinConfig { Slots = false } } }));
+        Assert.Empty(AdoptedSlots.Find(facts with { Config = Config with { Rejoin = new() { ExternalSlots = ["pg01", "repmgr_slot_2"] } } }));
+    }
+
+    private static NodeSurvey WithSlots(NodeSurvey survey, params string[] names) =>
+        With(survey, s => s with { Slots = [.. names.Select(name => new ReplicationSlot(name, false, false, false))] });
 
     private static InitializeFacts Facts(NodeSurvey? first, NodeSurvey? second) => new()
     {

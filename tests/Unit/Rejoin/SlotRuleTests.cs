@@ -46,7 +46,7 @@ public sealed class SlotRuleTests
     [Fact]
     public void Slots_of_others_are_none_of_ours()
     {
-        var there = Primary(Slot("pgcluster_pg02", 1), Slot("pgcluster_pg03", 1), Slot("barman", 1), new ReplicationSlot("pgcluster_logical", true, false, false));
+        var there = Primary(Slot("pgcluster_pg02", 1), Slot("pgcluster_pg03", 1), Slot("barman", 1), Slot(SlotName.Anchor, 1), new ReplicationSlot("pgcluster_logical", true, false, false));
         Assert.False(SlotRule.Differ(there, ["pg02", "pg03"]));
         Assert.True(SlotRule.Differ(there, ["pg02"]));
         Assert.True(SlotRule.Differ(there, ["pg02", "pg03", "pg04"]));
@@ -58,13 +58,27 @@ public sealed class SlotRuleTests
     [InlineData("pgcluster_pg02", null, true, "")]
     [InlineData("pgcluster_pg02", 1L, false, "")]
     [InlineData("of_an_operator", 1L, true, null)]
+    [InlineData("of_a_former_primary", 1L, true, "pgcluster_pg02")]
+    [InlineData("of_a_former_primary", null, true, null)]
+    [InlineData("of_a_former_primary", 1L, false, null)]
     [InlineData(null, 1L, true, "pgcluster_pg02")]
     public void A_standby_streams_through_its_slot_where_the_leader_has_one(string? present, long? keptFrom, bool slots, string? expected)
     {
         var config = Config with { Rejoin = new RejoinConfig { Slots = slots } };
         var standby = Primary() with { Role = NodeRole.Standby, UpstreamSlot = present };
-        Assert.Equal(expected, SlotRule.ToStreamThrough(config, "pg02", standby, [Slot("pgcluster_pg02", (ulong?)keptFrom)]));
+        Assert.Equal(expected, SlotRule.ToStreamThrough(config, "pg02", standby, [Slot("pgcluster_pg02", (ulong?)keptFrom), Slot("of_an_operator", 1)]));
         Assert.NotEqual("pgcluster_pg02", SlotRule.ToStreamThrough(config, "pg02", standby, [Slot("pgcluster_pg03", 1)]));
+    }
+
+    [Fact]
+    public void An_idle_slot_follows_a_node_that_streams_through_another_one()
+    {
+        var primary = Primary(Slot("pgcluster_pg02", 100), Slot("pgcluster_pg03", 100)) with
+        {
+            Standbys = [Streaming("pg02") with { FlushLsn = new Lsn(4000) }],
+        };
+        Assert.Equal([new SlotChange.Advance("pgcluster_pg02", new Lsn(4000))], SlotRule.Bypassed(Config, primary));
+        Assert.Empty(SlotRule.Bypassed(Config, primary with { Slots = [Slot("pgcluster_pg02", 100, active: true)] }));
     }
 
     private static NodeConfig Node(string name) => new() { Name = name, Host = name, Agent = new HostPort(name, 1), Http = new HostPort(name, 2) };

@@ -1,0 +1,56 @@
+using Npgsql;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Failover;
+
+/// <summary>A cluster with generous timeouts: no test of slots is about time.</summary>
+public class SlotLab : ClusterLab
+{
+    protected override Dictionary<string, string> Settings => new()
+    {
+        ["etcd.timeout"] = "8s",
+        ["failover.lock_timeout"] = "20s",
+        ["failover.health_check_timeout"] = "8s",
+    };
+}
+
+/// <summary>A cluster that declares the external slot <c>barman</c>.</summary>
+public sealed class ExternalSlotLab : SlotLab
+{
+    protected override Dictionary<string, string> Settings => new(base.Settings) { ["rejoin.external_slots"] = "barman" };
+}
+
+/// <summary>What the tests of slots ask of a cluster.</summary>
+internal static class SlotQueries
+{
+    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
+
+    /// <summary>Runs statements on a node, one at a time, and returns the first value of the last one.</summary>
+    public static async Task<string> SqlAsync(this ClusterLab lab, string node, params string[] statements)
+    {
+        await using var connection = new NpgsqlConnection(
+            $"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username=postgres;Database=postgres;Pooling=false");
+        await connection.OpenAsync(ClusterLab.Token);
+        object? result = null;
+        foreach (var sql in statements)
+        {
+            await using var command = new NpgsqlCommand(sql, connection);
+            result = await command.ExecuteScalarAsync(ClusterLab.Token);
+        }
+
+        return result?.ToString() ?? "";
+    }
+
+    /// <summary>Waits until a condition in SQL holds on a node.</summary>
+    public static Task UntilSqlAsync(this ClusterLab lab, string node, string condition) =>
+        Poll.UntilAsync($"on {node}: {condition}", async () => await lab.SqlAsync(node, $"SELECT ({condition})::text") == "true", Patience);
+
+    /// <summary>A planned failover, as soon as its checks allow it.</summary>
+    public static async Task FailOverWhenReadyAsync(this ClusterLab lab, string target)
+    {
+        var request = new FailoverRequest { Target = target };
+        await Poll.UntilAsync(
+            "the failover may run", async () => (await lab.Cluster.PrepareAsync(request, ClusterLab.Token)).Plan.Steps.Count > 0, Patience);
+        await lab.FailOverAsync(request);
+    }
+}
