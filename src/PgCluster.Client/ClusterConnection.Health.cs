@@ -75,7 +75,7 @@ internal sealed partial class ClusterConnection
     public async Task<IReadOnlyList<PreflightCheck>> CheckAsync(CancellationToken cancellationToken)
     {
         var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        var viewing = site.Observer.ObserveAsync(cancellationToken);
+        var viewing = site.Observer.ObserveForCheckupAsync(cancellationToken);
         var agreeing = ReadConsensusAsync(site, cancellationToken);
         var rehearsing = OrNullAsync(RehearseElectionAsync(cancellationToken));
         var clocks = ReadClocksAsync(site, cancellationToken);

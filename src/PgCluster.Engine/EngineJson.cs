@@ -13,6 +13,7 @@ namespace PgCluster.Engine;
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
     Converters = [typeof(LsnJsonConverter)])]
 [JsonSerializable(typeof(NodeReport))]
+[JsonSerializable(typeof(NodeInspection))]
 [JsonSerializable(typeof(ClusterEvent))]
 [JsonSerializable(typeof(PoolerInfo))]
 [JsonSerializable(typeof(PoolerRestart))]

@@ -82,6 +82,9 @@ internal sealed class CertificateAuthority(TimeProvider time, X509Certificate2 a
             if (IPAddress.TryParse(host, out var address))
             {
                 names.AddIpAddress(address);
+
+                // libpq before version 15 compares an address with dNSName entries only.
+                names.AddDnsName(host);
             }
             else
             {

@@ -12,7 +12,7 @@ internal static class CertificateNames
         foreach (var alternative in certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>())
         {
             names.AddRange(alternative.EnumerateDnsNames());
-            names.AddRange(alternative.EnumerateIPAddresses().Select(a => a.ToString()));
+            names.AddRange([.. alternative.EnumerateIPAddresses().Select(a => a.ToString()).Except(names, StringComparer.Ordinal)]);
         }
 
         return names;

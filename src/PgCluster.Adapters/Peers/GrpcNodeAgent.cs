@@ -1,3 +1,4 @@
+using PgCluster.Engine;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Rejoin;
@@ -31,8 +32,19 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
         return [.. answer.Transactions.Select(t => PeerMessages.FromWire(name, t))];
     }
 
-    public async Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken) =>
-        (await agent.GetUnloggedTablesAsync(new GetUnloggedTablesRequest(), cancellationToken: cancellationToken).ConfigureAwait(false)).Tables;
+    public async Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken)
+    {
+        var answer = await agent.GetUnloggedTablesAsync(new(), cancellationToken: cancellationToken).ConfigureAwait(false);
+        return new(answer.Tables, answer.UnreadDatabases);
+    }
+
+    public async Task<NodeInspection> InspectServerAsync(IReadOnlyList<string> upstreams, CancellationToken cancellationToken)
+    {
+        var request = new InspectServerRequest { Upstreams = { upstreams } };
+        var answer = await agent.InspectServerAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false);
+        return EngineJson.Read(answer.InspectionJson, EngineJson.Default.NodeInspection)
+            ?? throw new PgClusterException(Reason.AgentUnreachable, $"the agent of {name} sent an inspection that cannot be read");
+    }
 
     public async Task<int> TerminateSessionsAsync(OperationToken operation, IReadOnlyList<int> pids, CancellationToken cancellationToken)
     {

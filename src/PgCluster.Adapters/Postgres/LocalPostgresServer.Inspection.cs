@@ -9,19 +9,20 @@ internal sealed partial class LocalPostgresServer
 {
     private readonly DurabilityProbe _durability = new();
 
-    public async Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken)
+    public async Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken)
     {
         const string Databases = "SELECT json_agg(datname ORDER BY datname)::text FROM pg_database WHERE datallowconn AND NOT datistemplate";
 
-        // Only what lies on disk costs a look at its files.
+        // pg_relation_size waits for a lock on the table; without a limit the session would stay in that queue after the agent has given up.
         const string Unlogged = """
+            SET lock_timeout = '250ms';
             SELECT string_agg(format('%s.%I.%I', current_database(), n.nspname, c.relname), E'\n' ORDER BY n.nspname, c.relname)
             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
             WHERE c.relpersistence = 'u' AND c.relkind IN ('r', 'S') AND pg_relation_size(c.oid) > 0
             """;
         var json = await RunSqlAsync(Databases, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
-        var tables = new List<string>();
-        foreach (var database in JsonDocument.Parse(json!).RootElement.EnumerateArray().Select(d => d.GetString()!))
+        var (tables, unread) = (new List<string>(), new List<string>());
+        foreach (var database in JsonElement.Parse(json ?? "[]").EnumerateArray().Select(d => d.GetString()!))
         {
             var sql = new PostgresConnection(_options with { Database = database }, _time, _logger);
             await using (sql.ConfigureAwait(false))
@@ -32,27 +33,99 @@ internal sealed partial class LocalPostgresServer
                 }
                 catch (Exception e) when (e is NpgsqlException or TimeoutException)
                 {
-                    // One that the agent may not enter says nothing against the others.
                     PostgresLog.NotEntered(_logger, _options.NodeName, database, e.Message);
+                    unread.Add($"database {database} ({Describe(e)})");
                 }
             }
         }
 
-        return tables;
+        return new(tables, unread);
+    }
+
+    public async Task<NodeInspection> InspectServerAsync(IReadOnlyList<UpstreamAddress> upstreams, CancellationToken cancellationToken)
+    {
+        var sql = new PostgresConnection(_options, _time, _logger);
+        await using (sql.ConfigureAwait(false))
+        {
+            var (errors, unread) = await ConfigurationCheck.RunAsync(
+                text => sql.ScalarAsync(text, _options.ConnectTimeout, cancellationToken), () => TryStartAsync(cancellationToken)).ConfigureAwait(false);
+            var connections = await TryUpstreamsAsync(upstreams, cancellationToken).ConfigureAwait(false);
+            return new(errors, unread, connections, [SpaceOf(_options.DataDirectory), SpaceOf(InData("pg_wal"))]);
+        }
+    }
+
+    /// <summary>With -C the server program reads its configuration as at a start, and exits. Returns its messages if it rejects the files.</summary>
+    private async Task<string?> TryStartAsync(CancellationToken cancellationToken)
+    {
+        var command = new ProgramCommand(Path.Combine(FindBinDirectory(), "postgres"), ["-D", _options.DataDirectory, .. ConfigArguments, "-C", "port"])
+        {
+            Account = Owner,
+            WorkingDirectory = "/",
+            Environment = new Dictionary<string, string?> { ["LC_ALL"] = "C" },
+        };
+        var result = await ProgramRunner.RunAsync(command, NodeInspection.StepTimeout, _time, cancellationToken).ConfigureAwait(false);
+        return result.ExitCode switch
+        {
+            0 => null,
+            1 => result.Error,
+
+            // It has not found the files, which happens when another program starts the server with options of its own.
+            _ => throw new PgClusterException(Reason.PostgresUnavailable, $"postgres -C failed: {result.Error.Trim().ReplaceLineEndings(" ")}"),
+        };
+    }
+
+    /// <summary>One after the other, because each trial occupies a WAL sender.</summary>
+    private async Task<List<ConnectionTrial>> TryUpstreamsAsync(IReadOnlyList<UpstreamAddress> upstreams, CancellationToken cancellationToken)
+    {
+        var trials = new List<ConnectionTrial>();
+        if (upstreams.Count == 0)
+        {
+            return trials;
+        }
+
+        try
+        {
+            var existing = ExistingConnectionInfo(await ReadAutoConfAsync(cancellationToken).ConfigureAwait(false))
+                ?? await ConnectionInForceAsync(cancellationToken).ConfigureAwait(false);
+            var trial = new ReplicationTrial(Path.Combine(FindBinDirectory(), "psql"), _options.DataDirectory, Owner, _time);
+            foreach (var upstream in upstreams)
+            {
+                trials.Add(await trial.RunAsync(upstream.Name, BuildConnectionInfo(existing, upstream), cancellationToken).ConfigureAwait(false));
+            }
+
+            return trials;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or PgClusterException)
+        {
+            return [.. upstreams.Select(u => new ConnectionTrial(u.Name, false, e.Message))];
+        }
+    }
+
+    private static FileSystemSpace SpaceOf(string directory)
+    {
+        try
+        {
+            var drive = new DriveInfo(directory);
+            return new(directory, drive.TotalSize, drive.AvailableFreeSpace);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return new(directory, 0, 0);
+        }
     }
 
     /// <summary>Completes a regular probe.</summary>
     /// <param name="json">The result of <see cref="ProbeQuery.Sql"/>.</param>
     private async Task<PostgresStatus> WithChecksAsync(PostgresStatus status, string json, CancellationToken cancellationToken) => status with
     {
-        DurabilityGaps = await _durability.ReadAsync(json, status, sql => AskIfAllowedAsync(_sql, sql, cancellationToken)).ConfigureAwait(false),
+        DurabilityGaps = await _durability.ReadAsync(json, status, sql => AskIfAllowedAsync(sql, cancellationToken)).ConfigureAwait(false),
     };
 
-    private async Task<string?> AskIfAllowedAsync(PostgresConnection connection, string sql, CancellationToken cancellationToken)
+    private async Task<string?> AskIfAllowedAsync(string sql, CancellationToken cancellationToken)
     {
         try
         {
-            return await connection.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
+            return await _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
         }
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
         {

@@ -29,7 +29,8 @@ internal static class ProbeQuery
           'sync_names', current_setting('synchronous_standby_names'),
           'receiver', CASE WHEN w.pid IS NOT NULL THEN json_build_object('status', w.status, 'timeline', w.received_tli, 'host', w.sender_host, 'port', w.sender_port) END,
           'standbys', (SELECT json_agg(json_build_object('name', application_name, 'state', state, 'sync', sync_state,
-            'sent', sent_lsn, 'flush', flush_lsn, 'replay', replay_lsn) ORDER BY application_name) FROM pg_stat_replication),
+            'sent', sent_lsn, 'flush', flush_lsn, 'replay', replay_lsn) ORDER BY application_name) FROM pg_stat_replication
+            WHERE application_name <> '{ReplicationTrial.ApplicationName}' OR state <> 'startup'),
           'slots', (SELECT json_agg(json_build_object('name', slot_name, 'logical', slot_type = 'logical', 'active', active,
             'restart', restart_lsn, 'xmin_age', greatest(age(xmin), age(catalog_xmin)), 'synced', to_jsonb(s) ->> 'invalidation_reason' IS NULL
               AND coalesce((to_jsonb(s) ->> CASE WHEN r.recovery THEN 'synced' ELSE 'failover' END)::boolean, false)) ORDER BY slot_name)
@@ -41,7 +42,8 @@ internal static class ProbeQuery
             'slot_keep', (max(setting) FILTER (WHERE name = 'max_slot_wal_keep_size'))::int,
             'limits', json_object_agg(name, setting) FILTER (WHERE name IN ('max_connections', 'max_worker_processes', 'max_wal_senders',
               'max_prepared_transactions', 'max_locks_per_transaction')),
-            'replication', json_object_agg(name, setting) FILTER (WHERE name IN ('wal_level', 'hot_standby_feedback', 'sync_replication_slots', 'synchronized_standby_slots')),
+            'replication', json_object_agg(name, setting) FILTER (WHERE name IN ('wal_level', 'hot_standby_feedback', 'sync_replication_slots',
+              'synchronized_standby_slots', 'wal_segment_size')),
             'pending', json_agg(json_build_object('name', name, 'value', setting) ORDER BY name) FILTER (WHERE pending_restart))
             FROM pg_settings),
           'archiving', CASE WHEN current_setting('archive_mode') <> 'off' THEN (SELECT json_build_object(

@@ -1,6 +1,8 @@
+using System.Text.Json;
 using Grpc.Core;
 using PgCluster.Adapters.Peers;
 using PgCluster.Agent.Grpc;
+using PgCluster.Engine;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Roles;
@@ -32,10 +34,17 @@ internal sealed class NodeAgentService(AgentCommands node, DataLossCheck dataLos
         },
     };
 
-    public override async Task<GetUnloggedTablesResponse> GetUnloggedTables(GetUnloggedTablesRequest request, ServerCallContext context) => new()
+    public override async Task<GetUnloggedTablesResponse> GetUnloggedTables(GetUnloggedTablesRequest request, ServerCallContext context)
     {
-        Tables = { await node.GetUnloggedTablesAsync(context.CancellationToken).ConfigureAwait(false) },
-    };
+        var found = await node.GetUnloggedTablesAsync(context.CancellationToken).ConfigureAwait(false);
+        return new() { Tables = { found.Names }, UnreadDatabases = { found.Unread } };
+    }
+
+    public override async Task<InspectServerResponse> InspectServer(InspectServerRequest request, ServerCallContext context)
+    {
+        var inspection = await node.InspectServerAsync(request.Upstreams, context.CancellationToken).ConfigureAwait(false);
+        return new() { InspectionJson = JsonSerializer.Serialize(inspection, EngineJson.Default.NodeInspection) };
+    }
 
     public override async Task<TerminateSessionsResponse> TerminateSessions(TerminateSessionsRequest request, ServerCallContext context) => new()
     {

@@ -26,7 +26,7 @@ internal static class CertificateRoles
 
     private static readonly FrozenSet<string> _forReaders = FrozenSet.Create(
         StringComparer.Ordinal, NodeAgent + "GetStatus", PoolerKeeper + "GetPooler", DaemonKeeper + "ListDaemons", "grpc.health.v1.Health/Check", "grpc.health.v1.Health/Watch",
-        "failover.Failover/health_check", "pgcluster.v1.Diagnostics/GetCertificates");
+        "failover.Failover/health_check", "pgcluster.v1.Diagnostics/GetCertificates", NodeAgent + "InspectServer");
 
     private static readonly FrozenSet<string> _forMembers = FrozenSet.Create(StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch");
 

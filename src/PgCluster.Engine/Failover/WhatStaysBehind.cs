@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Health;
+using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Failover;
@@ -19,10 +20,11 @@ internal static class WhatStaysBehind
             yield return slots;
         }
 
-        yield return view.UnloggedTables.Count == 0
-            ? new("UnloggedTables", CheckStatus.Passed, "no unlogged table has rows")
-            : new("UnloggedTables", CheckStatus.Warning, $"unlogged tables are on {primary.Name} only and will be empty: {Listed(view.UnloggedTables)}",
-                "keep what is in them elsewhere, or ALTER TABLE … SET LOGGED, which writes each table anew");
+        foreach (var unlogged in Unlogged(view.UnloggedTables ?? new([], [primary.Name]), primary.Name))
+        {
+            yield return unlogged;
+        }
+
         if (view.Nodes.FirstOrDefault(n => n.Name == target) is { } next && Collations(next) is { } check)
         {
             yield return request.Force ? check with { Status = CheckStatus.Warning } : check;
@@ -31,6 +33,31 @@ internal static class WhatStaysBehind
         foreach (var gap in view.Nodes.Where(n => n.Name == target).SelectMany(n => DurabilityCheckup.OfTarget(view, n)))
         {
             yield return gap;
+        }
+
+        foreach (var inspected in InspectionChecks.OfFailover(view, target, request.Force))
+        {
+            yield return inspected;
+        }
+    }
+
+    private static IEnumerable<PreflightCheck> Unlogged(UnloggedTables tables, string primary)
+    {
+        const string Name = "UnloggedTables";
+        if (tables.Names.Count > 0)
+        {
+            yield return new(Name, CheckStatus.Warning, $"unlogged tables are on {primary} only and will be empty: {Listed(tables.Names)}",
+                "keep what is in them elsewhere, or ALTER TABLE … SET LOGGED, which writes each table anew");
+        }
+
+        if (tables.Unread.Count > 0)
+        {
+            yield return new(Name, CheckStatus.Warning, $"unlogged tables were not checked in {Listed(tables.Unread)}",
+                "try again, or look for relpersistence = 'u' in pg_class: a failover empties those tables");
+        }
+        else if (tables.Names.Count == 0)
+        {
+            yield return new(Name, CheckStatus.Passed, "no unlogged table has rows");
         }
     }
 

@@ -36,6 +36,7 @@ internal static class Checkup
         .. Automation(facts),
         .. AccessCheckup.Run(facts.Config, facts.OpenFiles),
         .. Servers(facts),
+        .. InspectionChecks.Run(facts.View),
         .. PoolerCheckup.Run(facts),
     ];
 

@@ -25,7 +25,10 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
         NodeSuspensions.Verify(request);
-        return Decide(await Observer.ObserveAsync(cancellationToken).ConfigureAwait(false));
+        var view = await Observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
+        return Decide((request.Drain || request.HandsOver) && view.Primary?.Name == request.Node
+            ? await Observer.InspectForFailoverAsync(view, NodeSuspensionChecks.FailoverOf(request), cancellationToken).ConfigureAwait(false)
+            : view);
     }
 
     public OperationPlan Decide(ClusterView view) => MakePlan(NodeSuspensionChecks.Assess(view, request, Config), () =>

@@ -17,7 +17,10 @@ internal abstract class AgentCommands : ICommonNodeAgent
 
     public abstract Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken);
 
-    public Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken) => _node.Server.GetUnloggedTablesAsync(cancellationToken);
+    public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) => _node.Server.GetUnloggedTablesAsync(cancellationToken);
+
+    public Task<NodeInspection> InspectServerAsync(IReadOnlyList<string> upstreams, CancellationToken cancellationToken) =>
+        _node.Server.InspectServerAsync([.. upstreams.Distinct().Select(name => _node.Known(new(name, "", 0)))], cancellationToken);
 
     public async Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken) =>
         [.. (await _node.Server.GetOpenTransactionsAsync(olderThan, cancellationToken).ConfigureAwait(false)).Select(b => b with { Node = Name })];

@@ -27,7 +27,11 @@ internal interface ICommonNodeAgent
     Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken);
 
     /// <summary>What a failover would empty: see <see cref="IServerInspection.GetUnloggedTablesAsync"/>.</summary>
-    Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken);
+    Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken);
+
+    /// <summary>See <see cref="IServerInspection.InspectServerAsync"/>.</summary>
+    /// <param name="upstreams">Names of nodes; the agent takes their addresses from its own configuration.</param>
+    Task<NodeInspection> InspectServerAsync(IReadOnlyList<string> upstreams, CancellationToken cancellationToken);
 
     /// <summary>Client sessions with a transaction open for longer than that.</summary>
     Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken);

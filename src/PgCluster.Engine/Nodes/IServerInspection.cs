@@ -3,6 +3,10 @@ namespace PgCluster.Engine.Nodes;
 /// <summary>Facts about the local server that are too expensive for the regular probe.</summary>
 internal interface IServerInspection
 {
-    /// <summary>Unlogged tables and sequences that are not empty, of every database: DATABASE.SCHEMA.NAME. A failover empties them, for they are on the primary only.</summary>
-    Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken);
+    /// <summary>Searches every database for unlogged tables.</summary>
+    Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken);
+
+    /// <summary>Checks the configuration files and the free disk space, and tries to connect to other servers. Changes nothing.</summary>
+    /// <param name="upstreams">The servers that this one may have to stream from, in the order in which they are tried.</param>
+    Task<NodeInspection> InspectServerAsync(IReadOnlyList<UpstreamAddress> upstreams, CancellationToken cancellationToken);
 }

@@ -2,6 +2,7 @@ using System.Globalization;
 using PgCluster.Engine.Archive;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
+using PgCluster.Engine.Health;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Topology;
 
@@ -26,6 +27,7 @@ internal static class RestartChecks
             .. asked.Select(name => CommonChecks.NodeKnown(view, name)).Where(c => c.Status == CheckStatus.Failed),
             Leader(view),
             .. chosen.Select(n => Runs(view, n)),
+            .. InspectionChecks.Configuration(chosen),
             .. Unasked(view, request),
             sequence.Obstacle is { } obstacle
                 ? new("Order", CheckStatus.Failed, obstacle, "see PendingSettings in Get-PgClusterNode")

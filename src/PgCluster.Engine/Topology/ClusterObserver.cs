@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Maintenance;
 using PgCluster.Engine.Nodes;
@@ -17,6 +18,8 @@ namespace PgCluster.Engine.Topology;
 /// </summary>
 internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
 {
+    private readonly ClusterInspector _inspector = new(peers, config, time);
+
     /// <summary>Every node of the configuration.</summary>
     public async Task<IReadOnlyList<NodeObservation>> ObserveNodesAsync(CancellationToken cancellationToken)
     {
@@ -82,38 +85,29 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
             LastLeader = state.LastLeader,
             Lock = state.Lock,
         };
-        if (view.Primary is { } primary)
-        {
-            var blockers = FromPrimaryAsync((agent, ct) => agent.GetOpenTransactionsAsync(config.Failover.BlockerAge, ct));
-            var unlogged = FromPrimaryAsync((agent, ct) => agent.GetUnloggedTablesAsync(ct));
-            view = view with { Blockers = await blockers.ConfigureAwait(false), UnloggedTables = await unlogged.ConfigureAwait(false) };
-        }
-        else if (!view.RunningPrimaries.Any() && view.PublishedPrimary is { } entry && PrimaryAddress.TryParse(entry.Value, out var address))
+        if (!view.RunningPrimaries.Any() && view.PublishedPrimary is { } entry && PrimaryAddress.TryParse(entry.Value, out var address))
         {
             view = view with { PublishedPrimaryAnswers = await peers.PostgresAnswersAsync(address.Host, address.Port, cancellationToken).ConfigureAwait(false) };
         }
 
         return view;
-
-        async Task<IReadOnlyList<T>> FromPrimaryAsync<T>(Func<INodeAgent, CancellationToken, Task<IReadOnlyList<T>>> ask)
-        {
-            try
-            {
-                return await WithinAsync(ct => ask(peers.Node(view.Primary!.Name), ct), cancellationToken).ConfigureAwait(false) ?? [];
-            }
-            catch (PgClusterException)
-            {
-                // The same agent's row says that it does not answer, or whose it is; an older one does not know every question.
-                return [];
-            }
-        }
     }
 
     /// <summary>The whole cluster, with the expensive facts that the plan of a failover needs.</summary>
-    public Task<ClusterView> ObserveForFailoverAsync(FailoverRequest request, CancellationToken cancellationToken) => ObserveAsync(cancellationToken);
+    public async Task<ClusterView> ObserveForFailoverAsync(FailoverRequest request, CancellationToken cancellationToken) =>
+        await InspectForFailoverAsync(await ObserveAsync(cancellationToken).ConfigureAwait(false), request, cancellationToken).ConfigureAwait(false);
+
+    /// <summary>Adds those facts to a view.</summary>
+    public Task<ClusterView> InspectForFailoverAsync(ClusterView view, FailoverRequest request, CancellationToken cancellationToken) =>
+        _inspector.ForFailoverAsync(view, FailoverChecks.Assess(view, request, config.Failover).To, cancellationToken);
 
     /// <summary>The whole cluster, with the expensive facts that the plan of a restart needs.</summary>
-    public Task<ClusterView> ObserveForRestartAsync(CancellationToken cancellationToken) => ObserveAsync(cancellationToken);
+    public async Task<ClusterView> ObserveForRestartAsync(CancellationToken cancellationToken) =>
+        await _inspector.ForRestartAsync(await ObserveAsync(cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
+
+    /// <summary>The whole cluster, with the expensive facts that a checkup needs.</summary>
+    public async Task<ClusterView> ObserveForCheckupAsync(CancellationToken cancellationToken) =>
+        await _inspector.ForCheckupAsync(await ObserveAsync(cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
 
     /// <summary>Turns the agents' reports into rows: lag, synchronous state and upstream come from looking at all of them together.</summary>
     /// <param name="answers">Of each node what its agent answered, or why there is no answer.</param>

@@ -47,14 +47,14 @@ internal sealed record ClusterView
     /// <summary>Every pooler configured or registered.</summary>
     public required IReadOnlyList<PoolerObservation> Poolers { get; init; }
 
-    /// <summary>Sessions on the primary that would keep a pooler from pausing.</summary>
+    /// <summary>Sessions on the primary that would keep a pooler from pausing. Read for the plans that pause only.</summary>
     public IReadOnlyList<PauseBlocker> Blockers { get; init; } = [];
 
     /// <summary>Why <see cref="Blockers"/> could not be read; null when they were.</summary>
     public string? BlockersUnknown { get; init; }
 
-    /// <summary>What is on the primary only and would be empty after a failover; none where its agent cannot say.</summary>
-    public IReadOnlyList<string> UnloggedTables { get; init; } = [];
+    /// <summary>What is on the primary only and would be empty after a failover; null when its agent was not asked.</summary>
+    public UnloggedTables? UnloggedTables { get; init; }
 
     /// <summary>
     /// True when the PostgreSQL of the published primary answers although no agent says that it runs as a primary: asked directly, over the network.
@@ -103,6 +103,12 @@ internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgre
 
     /// <summary>What its agent sees of Pacemaker; null when it does not answer, or Pacemaker is not the manager.</summary>
     public PacemakerReport? Pacemaker { get; init; }
+
+    /// <summary>What <see cref="ClusterInspector"/> found; null when the agent was not asked, or did not answer.</summary>
+    public NodeInspection? Inspection { get; init; }
+
+    /// <summary>Why the agent gave no <see cref="Inspection"/>.</summary>
+    public string? InspectionError { get; init; }
 
     /// <summary>True when its agent is pgsql-cluster-manager's: what is known of the node is what another agent sees of it in Pacemaker.</summary>
     public bool IsPgcm { get; init; }

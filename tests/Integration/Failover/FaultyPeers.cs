@@ -53,7 +53,10 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
 
         public Task<NodeReport> VoteAsync(CancellationToken cancellationToken) => inner.VoteAsync(cancellationToken);
 
-        public Task<IReadOnlyList<string>> GetUnloggedTablesAsync(CancellationToken cancellationToken) => inner.GetUnloggedTablesAsync(cancellationToken);
+        public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) => inner.GetUnloggedTablesAsync(cancellationToken);
+
+        public Task<NodeInspection> InspectServerAsync(IReadOnlyList<string> upstreams, CancellationToken cancellationToken) =>
+            inner.InspectServerAsync(upstreams, cancellationToken);
 
         public Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken) =>
             inner.GetOpenTransactionsAsync(olderThan, cancellationToken);

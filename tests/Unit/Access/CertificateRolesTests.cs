@@ -43,7 +43,7 @@ public sealed class CertificateRolesTests
     public void Every_method_has_its_role()
     {
         var expected = """
-            Reader DaemonKeeper/ListDaemons Diagnostics/GetCertificates NodeAgent/GetStatus PoolerKeeper/GetPooler
+            Reader DaemonKeeper/ListDaemons Diagnostics/GetCertificates NodeAgent/GetStatus NodeAgent/InspectServer PoolerKeeper/GetPooler
             Operator, a look Diagnostics/GetLog NodeAgent/GetOpenTransactions NodeAgent/GetSessions NodeAgent/GetUnloggedTables NodeAgent/InspectRejoin NodeAgent/Survey NodeAgent/WaitForReplay PacemakerAgent/SimulateMove PoolerKeeper/ConfirmTarget PoolerKeeper/PreparePause
             Operator DaemonKeeper/OrderDaemon Diagnostics/TestNotification NodeAgent/AdjustRoles NodeAgent/Adopt NodeAgent/BeginServer NodeAgent/Checkpoint NodeAgent/DiscardServer NodeAgent/Follow NodeAgent/MakeServer NodeAgent/Promote NodeAgent/Rejoin NodeAgent/RestartPrimary NodeAgent/RestartServer NodeAgent/StopPrimary NodeAgent/TerminateSessions PacemakerAgent/ClearMove PacemakerAgent/Move PacemakerAgent/SetStandby PacemakerAgent/Settle PacemakerAgent/WaitForPromotion PoolerKeeper/DropStrays PoolerKeeper/Pause PoolerKeeper/RestartPooler PoolerKeeper/Resume
             Member NodeAgent/Vote NodeAgent/Vouch

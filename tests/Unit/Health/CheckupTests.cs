@@ -45,7 +45,9 @@ public sealed class CheckupTests
             [
                 "StoreQuorum", "AgentAnswers", "OnePrimary", "PublishedPrimary", "OneLeader", "LeaderGuarded", "StandbyStreams", "SlotRetention",
                 "CommitDurability", "Consensus", "Clock", "NotSuspended",
-                "AutomaticFailover", "Successor", "RecoveryTarget", "CanBeRewound", "CanBeCopied", "RetrieveRetry", "PoolerFollows", "QueryWaitTimeout", "QueryTimeout", "TransactionTimeout", "PoolMode", "ServerLoginRetry", "TcpUserTimeout", "PoolSize",
+                "AutomaticFailover", "Successor", "RecoveryTarget", "CanBeRewound", "CanBeCopied", "RetrieveRetry",
+                "ConfigurationFiles", "ReplicationConnection", "DiskSpace",
+                "PoolerFollows", "QueryWaitTimeout", "QueryTimeout", "TransactionTimeout", "PoolMode", "ServerLoginRetry", "TcpUserTimeout", "PoolSize",
             ],
             checks.Select(c => c.Name));
     }
@@ -185,7 +187,8 @@ public sealed class CheckupTests
 
     private static NodeObservation Observed(string name, NodeRole role, int timeline, NodeState state = NodeState.Running) => new(
         new ClusterNode { Cluster = "c", Name = name, Host = name, Port = 5432, Role = role, State = state, Timeline = timeline, Evidence = "seen" },
-        new PostgresStatus { State = state, Role = role, Timeline = timeline, DurabilityGaps = [] });
+        new PostgresStatus { State = state, Role = role, Timeline = timeline, DurabilityGaps = [] })
+    { Inspection = new([], null, [], []) };
 
     private static NodeConfig Node(string name) => new() { Name = name, Host = name, Agent = new HostPort(name, 1), Http = new HostPort(name, 2) };
 }

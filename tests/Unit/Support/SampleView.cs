@@ -16,6 +16,7 @@ internal static class SampleView
         PublishedPrimary = new StoreEntry("/master", "127.0.0.1:5501", 1, 1, 1),
         Leader = new LeaderRecord("pg01", 5, "term"),
         Nodes = [Node("pg01", NodeRole.Primary, SyncState.None), Node("pg02", NodeRole.Standby, SyncState.Quorum), Node("pg03", NodeRole.Standby, SyncState.Quorum)],
+        UnloggedTables = new([], []),
         Poolers =
         [
             new PoolerObservation(
@@ -60,7 +61,8 @@ internal static class SampleView
                 State = NodeState.Running, Role = role, Timeline = 5, Lsn = lsn, SystemIdentifier = "1", DurabilityGaps = [],
                 SynchronousStandbyNames = role == NodeRole.Primary ? "ANY 1 (pg02, pg03)" : "",
                 Standbys = role == NodeRole.Primary ? [Peer("pg02", lsn), Peer("pg03", lsn)] : [],
-            });
+            })
+        { Inspection = new([], null, [], []) };
     }
 
     private static ReplicationPeer Peer(string name, Lsn lsn) => new(name, "streaming", SyncState.Quorum, lsn, lsn, lsn);

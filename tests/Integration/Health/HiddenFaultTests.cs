@@ -1,0 +1,128 @@
+using Npgsql;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Health;
+
+/// <summary>Faults that do no harm until the next failover are reported by the checkup and by the plans before it.</summary>
+[Collection<PlainCluster>]
+public sealed class HiddenFaultTests(ClusterLab lab)
+{
+    private static CancellationToken Token => ClusterLab.Token;
+
+    [Fact]
+    public async Task A_misspelt_setting_on_a_standby_fails_the_checkup_a_failover_and_its_restart()
+    {
+        var standby = await StandbyAsync();
+        var file = Path.Combine(DataOf(standby), "postgresql.conf");
+        var before = await File.ReadAllLinesAsync(file, Token);
+        await File.WriteAllLinesAsync(file, [.. before, "work_mem = 64 MB"], Token);
+        try
+        {
+            var expected = $"{standby}: {file}:{before.Length + 1}: syntax error";
+            Assert.Equal(expected, Failed(await lab.Cluster.CheckAsync(Token), "ConfigurationFiles"));
+            Assert.Equal(expected, Failed(await PlanAsync(new()), "ConfigurationFiles"));
+            var restart = await lab.Cluster.PrepareAsync(new RestartRequest { Nodes = [standby] }, Token);
+            Assert.Equal(expected, Failed(restart.Plan.Checks, "ConfigurationFiles"));
+        }
+        finally
+        {
+            await File.WriteAllLinesAsync(file, before, Token);
+        }
+    }
+
+    [Fact]
+    public async Task A_standby_that_would_refuse_replication_fails_the_checkup_and_a_failover_to_it()
+    {
+        var standby = await StandbyAsync();
+        var file = Path.Combine(DataOf(standby), "pg_hba.conf");
+        var before = await File.ReadAllLinesAsync(file, Token);
+        try
+        {
+            await ReloadAsync(["host replication all all reject", .. before], CheckStatus.Failed);
+            var evidence = Failed(await lab.Cluster.CheckAsync(Token), "ReplicationConnection");
+            Assert.Contains($"{await lab.PrimaryAsync()} could not stream from {standby}: ", evidence, StringComparison.Ordinal);
+            Assert.Contains("pg_hba.conf rejects replication connection", evidence, StringComparison.Ordinal);
+        }
+        finally
+        {
+            await ReloadAsync(before, CheckStatus.Passed);
+        }
+
+        async Task ReloadAsync(string[] lines, CheckStatus expected)
+        {
+            await File.WriteAllLinesAsync(file, lines, Token);
+            await ExecuteAsync(standby, "SELECT pg_reload_conf()");
+            await Poll.UntilAsync($"the failover's check is {expected}", async () =>
+                (await PlanAsync(new() { Target = standby })).Any(c => c.Name == "ReplicationConnection" && c.Status == expected));
+        }
+    }
+
+    [Fact]
+    public async Task A_locked_unlogged_table_is_reported_as_not_checked()
+    {
+        await lab.WaitUntilSoundAsync();
+        var primary = await lab.PrimaryAsync();
+        await ExecuteAsync(primary, "CREATE UNLOGGED TABLE it_locked AS SELECT 1 AS i");
+        try
+        {
+            await using var holder = await ConnectAsync(primary);
+            await using var locking = new NpgsqlCommand("BEGIN; LOCK TABLE it_locked", holder);
+            await locking.ExecuteNonQueryAsync(Token);
+            var check = Assert.Single(await PlanAsync(new()), c => c.Name == "UnloggedTables");
+            Assert.Equal(CheckStatus.Warning, check.Status);
+            Assert.Contains("not checked in database postgres", check.Evidence, StringComparison.Ordinal);
+        }
+        finally
+        {
+            await ExecuteAsync(primary, "DROP TABLE it_locked");
+        }
+    }
+
+    [Fact]
+    public async Task Commits_that_do_not_wait_fail_the_checkup()
+    {
+        await lab.WaitUntilSoundAsync();
+        var primary = await lab.PrimaryAsync();
+        await ExecuteAsync(primary, "CREATE ROLE it_hasty LOGIN; ALTER ROLE it_hasty SET synchronous_commit = local");
+        try
+        {
+            var evidence = Failed(await lab.Cluster.CheckAsync(Token), "CommitDurability");
+            Assert.Contains("synchronous_commit = local for role it_hasty", evidence, StringComparison.Ordinal);
+        }
+        finally
+        {
+            await ExecuteAsync(primary, "DROP ROLE it_hasty");
+        }
+    }
+
+    private static string Failed(IEnumerable<PreflightCheck> checks, string name) =>
+        string.Join('\n', checks.Where(c => c.Name == name && c.Status == CheckStatus.Failed).Select(c => c.Evidence));
+
+    private async Task<IReadOnlyList<PreflightCheck>> PlanAsync(FailoverRequest request) =>
+        (await lab.Cluster.PrepareAsync(request, Token)).Plan.Checks;
+
+    /// <summary>A standby that commits do not wait for.</summary>
+    private async Task<string> StandbyAsync()
+    {
+        await lab.WaitUntilSoundAsync();
+        return (await lab.Cluster.GetNodesAsync(Token)).First(n => n.Role == NodeRole.Standby && n.SyncState != SyncState.Sync).Name;
+    }
+
+    private string DataOf(string node) => lab.Info.Servers.Single(s => s.Name == node).DataDirectory;
+
+    private async Task<NpgsqlConnection> ConnectAsync(string node)
+    {
+        var connection = new NpgsqlConnection(
+            $"Host=127.0.0.1;Port={lab.PortOf(node)};Passfile={lab.Info.PasswordFile};Username=postgres;Database=postgres;Pooling=false");
+        await connection.OpenAsync(Token);
+        return connection;
+    }
+
+    private async Task ExecuteAsync(string node, string sql)
+    {
+        await using var connection = await ConnectAsync(node);
+        await using var command = new NpgsqlCommand(sql, connection);
+        await command.ExecuteNonQueryAsync(Token);
+    }
+}
