@@ -38,6 +38,17 @@ internal static class SecretFile
         }
     }
 
+    /// <summary>
+    /// A function that reads the file again at each call, so that a changed password is used for the next login. While the file is missing
+    /// or empty, as it is for a moment when it is rewritten, the function returns the last password.
+    /// </summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the file cannot be read now.</exception>
+    public static Func<string> Reader(string file)
+    {
+        var last = ReadOrEmpty(file);
+        return () => ReadLinesOrNone(file) is [{ Length: > 0 } current, ..] ? last = current : last;
+    }
+
     /// <summary>The keys, password files and server logs of a configuration that are on this machine and open to all its users. A group is somebody's choice.</summary>
     public static IReadOnlyList<string> FindOpen(ClusterConfig config)
     {

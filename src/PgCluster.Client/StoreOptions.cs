@@ -18,7 +18,7 @@ internal static class StoreOptions
             Endpoints = [.. etcd.Endpoints.Select(e => new Uri(e))],
             Namespace = etcd.Namespace,
             User = etcd.User.Length > 0 ? etcd.User : null,
-            Password = etcd.User.Length > 0 ? SecretFile.ReadOrEmpty(etcd.PasswordFile) : null,
+            ReadPassword = etcd.User.Length > 0 ? SecretFile.Reader(etcd.PasswordFile) : null,
             Author = CertificateNames.Read(config.Tls.CertFile)?[0],
             Tls = etcd.CaFile.Length > 0
                 ? new GrpcTlsOptions(etcd.CaFile, etcd.CertFile.Length > 0 ? etcd.CertFile : null, etcd.KeyFile.Length > 0 ? etcd.KeyFile : null)

@@ -14,8 +14,11 @@ internal sealed record EtcdOptions : GrpcConnectionOptions
     /// <summary>User of etcd's own authentication; null for none.</summary>
     public string? User { get; init; }
 
-    /// <summary>That user's password. Not public, so that the record never prints it.</summary>
-    internal string? Password { get; init; }
+    /// <summary>That user's current password. Not public, so that the record never prints it.</summary>
+    internal string? Password { get => ReadPassword?.Invoke() ?? field; init; }
+
+    /// <summary>Reads <see cref="Password"/> for each login; null for a fixed one.</summary>
+    internal Func<string>? ReadPassword { get; init; }
 
     /// <inheritdoc cref="Engine.Store.IClusterStore.Author"/>
     public string? Author { get; init; }

@@ -78,7 +78,7 @@ internal sealed partial class PgBouncerConsole
     {
         try
         {
-            var console = await WireConnection.OpenAsync(_address, _user, _password, PoolerDatabase.ConsoleName, cancellationToken).ConfigureAwait(false);
+            var console = await WireConnection.OpenAsync(_address, _user, _password(), PoolerDatabase.ConsoleName, cancellationToken).ConfigureAwait(false);
             (_isEnding, _wasLetGo, _version) = (_isEnding && _address.IsSocket, false, console.Version);
             return console;
         }

@@ -14,7 +14,7 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
 {
     private readonly PgBouncerAddress _address;
     private readonly string _user;
-    private readonly string _password;
+    private readonly Func<string> _password;
     private readonly TimeProvider _time;
     private readonly SemaphoreSlim _gate = new(1, 1);
     private readonly Lock _sync = new();
@@ -25,9 +25,9 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
     /// <summary>Makes a console; nothing is connected yet.</summary>
     /// <param name="address">Where the PgBouncer listens: host and port, or directory of its socket and port.</param>
     /// <param name="user">A user of its admin_users.</param>
-    /// <param name="password">The user's password; may be empty. Never in any message.</param>
+    /// <param name="password">Returns the user's password for each login; it may be empty. Never in any message.</param>
     /// <param name="timeProvider">Clock of waits and budgets.</param>
-    public PgBouncerConsole(PgBouncerAddress address, string user, string password, TimeProvider timeProvider)
+    public PgBouncerConsole(PgBouncerAddress address, string user, Func<string> password, TimeProvider timeProvider)
     {
         ArgumentException.ThrowIfNullOrEmpty(user);
         _address = address;

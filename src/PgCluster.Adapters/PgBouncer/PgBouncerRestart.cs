@@ -16,9 +16,9 @@ namespace PgCluster.Adapters.PgBouncer;
 /// </summary>
 /// <param name="address">Its console.</param>
 /// <param name="user">A user of its admin_users.</param>
-/// <param name="password">The user's password; may be empty.</param>
+/// <param name="password">Returns the user's password for each login; it may be empty.</param>
 /// <param name="time">Clock of waits and budgets.</param>
-internal sealed partial class PgBouncerRestart(string cluster, string pooler, PgBouncerAddress address, string user, string password, TimeProvider time)
+internal sealed partial class PgBouncerRestart(string cluster, string pooler, PgBouncerAddress address, string user, Func<string> password, TimeProvider time)
 {
     /// <summary>Marks the new process, in its environment.</summary>
     internal const string Marker = "PGCLUSTER_SUCCESSOR";
@@ -171,7 +171,7 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
 
         try
         {
-            return await WireConnection.OpenAsync(address, user, password, PoolerDatabase.ConsoleName, cancellationToken).ConfigureAwait(false);
+            return await WireConnection.OpenAsync(address, user, password(), PoolerDatabase.ConsoleName, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is IOException or ServerErrorException)
         {
@@ -332,7 +332,7 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
             {
                 try
                 {
-                    var console = await WireConnection.OpenAsync(address, user, password, PoolerDatabase.ConsoleName, budget.Token).ConfigureAwait(false);
+                    var console = await WireConnection.OpenAsync(address, user, password(), PoolerDatabase.ConsoleName, budget.Token).ConfigureAwait(false);
                     await using var disposal = console.ConfigureAwait(false);
                     await console.QueryAsync("RELOAD", budget.Token).ConfigureAwait(false);
                     return (await PoolerSnapshots.ReadAsync(console, budget.Token).ConfigureAwait(false), pid);

@@ -33,8 +33,6 @@ internal sealed class PostgresConnection : IAsyncDisposable
             Host = options.Host,
             Port = options.Port,
             Username = options.User,
-            Password = options.Password,
-            Passfile = passFile ?? (options.PassFile.Length > 0 ? options.PassFile : null),
             Database = options.Database,
             ApplicationName = applicationName,
             Options = OwnSession.Options,
@@ -63,11 +61,16 @@ internal sealed class PostgresConnection : IAsyncDisposable
 
         var builder = new NpgsqlSlimDataSourceBuilder(settings.ConnectionString);
         builder.EnableTransportSecurity();
+        builder.UsePasswordProvider(_ => Password(), (_, _) => ValueTask.FromResult(Password()));
 
         // Text, numbers and booleans only: nothing to ask pg_type about on each new connection.
         builder.ConfigureTypeLoading(types => types.EnableTypeLoading(false));
         builder.UsePhysicalConnectionInitializer(_ => throw new NotSupportedException("connections are opened asynchronously"), OwnSession.CompleteAsync);
         _source = builder.Build();
+
+        // Never null: the driver would then read the file itself, and it throws at lines that libpq skips.
+        string Password() =>
+            options.Password ?? PasswordFile.Lookup(passFile ?? options.PassFile, options.Host, options.Port, options.Database, options.User) ?? "";
     }
 
     /// <summary>Closes pooled connections: after a stop none of them leads anywhere.</summary>

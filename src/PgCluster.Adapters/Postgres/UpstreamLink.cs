@@ -195,8 +195,10 @@ internal sealed class UpstreamLink
             Host = Upstream.Host,
             Port = Upstream.Port,
             Username = info["user"],
-            Password = PasswordOf(info),
-            Passfile = info["passfile"],
+            Password = PasswordOf(info) ?? PasswordFile.Lookup(info["passfile"], Upstream.Host, Upstream.Port, database, info["user"] ?? ""),
+
+            // The driver's own reader throws at lines that libpq skips.
+            Passfile = "/dev/null",
             Database = database,
             ApplicationName = PostgresConnection.ApplicationName,
             Options = OwnSession.Options,

@@ -27,7 +27,7 @@ internal sealed class KeptPooler : IAsyncDisposable
         Config = pooler;
         _time = time;
         _console = OpenConsole(pooler, time);
-        _restart = new PgBouncerRestart(config.Name, pooler.Name, AddressOf(pooler), pooler.User, SecretFile.ReadOrEmpty(pooler.PasswordFile), time);
+        _restart = new PgBouncerRestart(config.Name, pooler.Name, AddressOf(pooler), pooler.User, SecretFile.Reader(pooler.PasswordFile), time);
         _logger = logs.CreateLogger<KeptPooler>();
         Keeper = new PauseLeases(pooler.Name, _console, time, logs.CreateLogger<PauseLeases>());
         var identity = new PoolerIdentity(config.Name, pooler.Name, pooler.Host, pooler.Port, pooler.Node.Length > 0 ? pooler.Node : null, pooler.Keeper.ToString());
@@ -38,7 +38,7 @@ internal sealed class KeptPooler : IAsyncDisposable
 
     public PauseLeases Keeper { get; }
 
-    public static PgBouncerConsole OpenConsole(PoolerConfig pooler, TimeProvider time) => new(AddressOf(pooler), pooler.User, SecretFile.ReadOrEmpty(pooler.PasswordFile), time);
+    public static PgBouncerConsole OpenConsole(PoolerConfig pooler, TimeProvider time) => new(AddressOf(pooler), pooler.User, SecretFile.Reader(pooler.PasswordFile), time);
 
     public Task<PoolerInfo> ProbeAsync(CancellationToken cancellationToken) => _probe.ProbeAsync(cancellationToken);
 

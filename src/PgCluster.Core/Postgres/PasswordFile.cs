@@ -17,6 +17,13 @@ internal static class PasswordFile
         : OperatingSystem.IsWindows() ? Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.ApplicationData), "postgresql", "pgpass.conf")
         : Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".pgpass");
 
+    /// <summary>The password that libpq uses when a connection names none: PGPASSWORD, else the file's. The file is read at each call.</summary>
+    /// <param name="file">Null or empty for <see cref="Default"/>.</param>
+    internal static string? Lookup(string? file, string host, int port, string database, string user) =>
+        Environment.GetEnvironmentVariable("PGPASSWORD") is { Length: > 0 } password
+            ? password
+            : Read(file is { Length: > 0 } ? file : Default, host, port, database, user);
+
     /// <summary>The password that a file has for a connection; null when it has none or cannot be read. A socket in its usual place is localhost.</summary>
     internal static string? Read(string file, string host, int port, string database, string user)
     {

@@ -1,6 +1,8 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Etcd;
+using PgCluster.Client;
+using PgCluster.Engine.Configuration;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Etcd;
@@ -62,6 +64,31 @@ public sealed class EtcdAuthTests
         }
 
         Assert.DoesNotContain(log.Entries, entry => entry.Text.Contains("not-the-password", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task A_changed_password_is_read_from_its_file_for_the_next_login()
+    {
+        await using var server = await StartAsync();
+        var file = Path.GetTempFileName();
+        try
+        {
+            await File.WriteAllTextAsync(file, "outdated", Token);
+            var etcd = new EtcdConfig
+            {
+                Endpoints = [server.Members[0].ClientUrl.ToString()], Namespace = "/app", User = "app", PasswordFile = file,
+                Timeout = TimeSpan.FromSeconds(20),
+            };
+            await using var store = new EtcdStore(StoreOptions.From(new() { Name = "c", Etcd = etcd }), TimeProvider.System, NullLogger.Instance);
+            Assert.Equal(Reason.AccessDenied, (await Assert.ThrowsAsync<PgClusterException>(() => store.GetAsync("/k", Token))).Reason);
+
+            await File.WriteAllTextAsync(file, Password, Token);
+            Assert.Null(await store.GetAsync("/k", Token));
+        }
+        finally
+        {
+            File.Delete(file);
+        }
     }
 
     [Fact]

@@ -140,7 +140,7 @@ internal sealed class PgBouncerServer : IAsyncDisposable
     /// <summary>Ends it at once: from 1.23 on SIGTERM waits for its clients.</summary>
     public Task StopAsync() => _server.StopAsync(PoolerSetup.IsAtLeast(_version.Value, 1, 23) ? (int)UnixSignal.Quit : NativeMethods.SigTerm);
 
-    public PgBouncerConsole Console(bool socket = true) => new(socket ? Socket : Tcp, Admin, Password, TimeProvider.System);
+    public PgBouncerConsole Console(bool socket = true) => new(socket ? Socket : Tcp, Admin, () => Password, TimeProvider.System);
 
     /// <summary>A console connection that is nobody's: what an operator with psql has.</summary>
     public Task<WireConnection> OpenRawAsync() => WireConnection.OpenAsync(Socket, Admin, Password, "pgbouncer", CancellationToken.None);

@@ -134,7 +134,7 @@ public sealed class PacemakerMixedTests(PacemakerCluster cluster)
             File.Delete(_file);
         }
 
-        private static PgBouncerConsole Console(PoolerConfig pooler) => new(new PgBouncerAddress(pooler.Host, pooler.Port), pooler.User, "", TimeProvider.System);
+        private static PgBouncerConsole Console(PoolerConfig pooler) => new(new PgBouncerAddress(pooler.Host, pooler.Port), pooler.User, () => "", TimeProvider.System);
 
         private async Task BeginAsync()
         {

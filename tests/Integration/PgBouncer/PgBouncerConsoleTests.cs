@@ -1,6 +1,8 @@
 using System.Diagnostics;
 using Npgsql;
 using PgCluster.Adapters.PgBouncer;
+using PgCluster.Agent.Services;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Pooling;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -211,7 +213,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     public async Task Wrong_password_is_refused_and_not_repeated_in_the_error(string authType)
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres, authType: authType);
-        await using var console = new PgBouncerConsole(bouncer.Tcp, PgBouncerServer.Admin, "open sesame", TimeProvider.System);
+        await using var console = new PgBouncerConsole(bouncer.Tcp, PgBouncerServer.Admin, () => "open sesame", TimeProvider.System);
 
         var error = await Assert.ThrowsAsync<PgClusterException>(() => console.ShowDatabasesAsync(Token));
 
@@ -220,10 +222,28 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
+    public async Task The_password_file_is_read_again_for_each_login()
+    {
+        await using var bouncer = await PgBouncerServer.StartAsync(postgres, authType: "scram-sha-256");
+        var file = Path.Combine(bouncer.DirectoryPath, "console.password");
+        await File.WriteAllTextAsync(file, "outdated", Token);
+        var pooler = new PoolerConfig
+        {
+            Name = "app", Host = PostgresInstance.FirstHost, Port = bouncer.Port, Keeper = new("127.0.0.1", 1),
+            User = PgBouncerServer.Admin, PasswordFile = file,
+        };
+        await using var console = KeptPooler.OpenConsole(pooler, TimeProvider.System);
+        await Assert.ThrowsAsync<PgClusterException>(() => console.ShowDatabasesAsync(Token));
+
+        await File.WriteAllTextAsync(file, PgBouncerServer.Password, Token);
+        Assert.NotEmpty(await console.ShowDatabasesAsync(Token));
+    }
+
+    [Fact]
     public async Task User_without_the_right_to_pause_is_told_so()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
-        await using var console = new PgBouncerConsole(bouncer.Socket, "stats", PgBouncerServer.Password, TimeProvider.System);
+        await using var console = new PgBouncerConsole(bouncer.Socket, "stats", () => PgBouncerServer.Password, TimeProvider.System);
 
         // The console answers with the SQLSTATE of "already paused" and "not paused".
         Assert.Equal(Reason.PoolerUnreachable, (await Assert.ThrowsAsync<PgClusterException>(() => console.PreparePauseAsync(Token))).Reason);
@@ -326,7 +346,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var relay = new Relay(bouncer.Port);
-        await using var console = new PgBouncerConsole(new PgBouncerAddress("127.0.0.1", relay.Port), PgBouncerServer.Admin, PgBouncerServer.Password, TimeProvider.System);
+        await using var console = new PgBouncerConsole(new PgBouncerAddress("127.0.0.1", relay.Port), PgBouncerServer.Admin, () => PgBouncerServer.Password, TimeProvider.System);
         await console.PreparePauseAsync(Token);
         var made = relay.Made;
         await console.PreparePauseAsync(Token);
@@ -427,7 +447,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var relay = new Relay(bouncer.Port);
-        await using var console = new PgBouncerConsole(new PgBouncerAddress("127.0.0.1", relay.Port), PgBouncerServer.Admin, PgBouncerServer.Password, TimeProvider.System);
+        await using var console = new PgBouncerConsole(new PgBouncerAddress("127.0.0.1", relay.Port), PgBouncerServer.Admin, () => PgBouncerServer.Password, TimeProvider.System);
         await using var client = await bouncer.OpenClientAsync();
         await using var transaction = await client.BeginTransactionAsync(Token);
         await SelectAsync(client);
@@ -447,7 +467,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var relay = new Relay(bouncer.Port);
-        await using var console = new PgBouncerConsole(new PgBouncerAddress("127.0.0.1", relay.Port), PgBouncerServer.Admin, PgBouncerServer.Password, TimeProvider.System);
+        await using var console = new PgBouncerConsole(new PgBouncerAddress("127.0.0.1", relay.Port), PgBouncerServer.Admin, () => PgBouncerServer.Password, TimeProvider.System);
         for (var i = 0; i < 5; i++)
         {
             await PauseAsync(console);

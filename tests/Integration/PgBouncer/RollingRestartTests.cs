@@ -64,7 +64,7 @@ public sealed class RollingRestartTests(PostgresInstance postgres)
         await AnswersAsync(client);
     }
 
-    private static PgBouncerRestart RestartOf(PgBouncerServer bouncer) => new("demo", "pool1", bouncer.Socket, PgBouncerServer.Admin, PgBouncerServer.Password, TimeProvider.System);
+    private static PgBouncerRestart RestartOf(PgBouncerServer bouncer) => new("demo", "pool1", bouncer.Socket, PgBouncerServer.Admin, () => PgBouncerServer.Password, TimeProvider.System);
 
     private static async Task AnswersAsync(NpgsqlConnection client)
     {
