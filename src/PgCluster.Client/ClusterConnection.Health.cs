@@ -61,8 +61,9 @@ internal sealed partial class ClusterConnection
             }
         }
 
-        var rows = site.Observer.Combine(
-            [.. site.Config.Nodes.Select(n => (n, trackers[n.Name].Last?.Report, trackers[n.Name].Last?.Detail ?? ""))], await suspended.ConfigureAwait(false));
+        var reports = site.Config.Nodes.Select(n => (n, trackers[n.Name].Last?.Report, trackers[n.Name].Last?.Detail ?? "")).ToArray();
+        var ahead = await site.Observer.FindAheadAsync(reports, cancellationToken).ConfigureAwait(false);
+        var rows = site.Observer.Combine(reports, await suspended.ConfigureAwait(false), ahead);
         var end = WalEnd.Of([.. rows.Select(r => r.Postgres).OfType<PostgresStatus>()], await last.ConfigureAwait(false));
         return ReadRouter.Choose(
             site.Config.Name,

@@ -69,8 +69,11 @@ internal sealed class PostgresConnection : IAsyncDisposable
         _source = builder.Build();
 
         // Never null: the driver would then read the file itself, and it throws at lines that libpq skips.
-        string Password() =>
-            options.Password ?? PasswordFile.Lookup(passFile ?? options.PassFile, options.Host, options.Port, options.Database, options.User) ?? "";
+        string Password() => options.Password
+            ?? PasswordFile.Lookup(passFile ?? options.PassFile, options.Host, options.Port, options.Database, options.User)
+            ?? throw new NpgsqlException(string.Create(
+                CultureInfo.InvariantCulture,
+                $"No password was found for {options.Host}:{options.Port}:{options.Database}:{options.User}; add it to the password file"));
     }
 
     /// <summary>Closes pooled connections: after a stop none of them leads anywhere.</summary>
@@ -83,6 +86,11 @@ internal sealed class PostgresConnection : IAsyncDisposable
         try
         {
             return await _source.OpenConnectionAsync(deadline.Token).ConfigureAwait(false);
+        }
+        catch (NpgsqlException e) when (e.InnerException is NpgsqlException { InnerException: null } noPassword and not PostgresException)
+        {
+            // The driver wraps the password provider's error in one that does not say what is wrong.
+            throw noPassword;
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {

@@ -33,17 +33,19 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
     public Task ListenAsync(AgentLoop node, IPgcmMigration migration, string? file)
     {
         var pgcm = new PgcmFailoverService(parts.Poolers, migration, time);
+        var lag = new LagMeter(node, Health, self.Name, time);
+        Health.Probed = lag.Sample;
         _pgcm?.Serve(Failover.BindService(pgcm));
         _server.Serve(
         [
             DaemonKeeper.BindService(new DaemonKeeperService(handoff)),
-            NodeAgent.BindService(new NodeAgentService(node.Commands, new DataLossCheck(store, Peers, config, time, self.Name))),
+            NodeAgent.BindService(new NodeAgentService(node.Commands, new DataLossCheck(store, Peers, config, time, self.Name), lag)),
             .. node.Commands is PacemakerCommands pacemaker ? new[] { PacemakerAgent.BindService(new PacemakerAgentService(pacemaker)) } : [],
             PoolerKeeper.BindService(new PoolerKeeperService(parts.Poolers)),
             Failover.BindService(pgcm),
             Diagnostics.BindService(new DiagnosticsService(config, self, time)),
         ]);
-        new NodeEndpoints(node, parts.Poolers, Health, new HealthGauges(Health, Consensus, config), config.Name, self.Name, file).Map(_server.App);
+        new NodeEndpoints(node, parts.Poolers, lag, new HealthGauges(Health, Consensus, config), config.Name, self.Name, file).Map(_server.App);
         return _listening = Task.Run(() => Task.WhenAll(Listeners.Select(l => l.StartAsync())));
     }
 

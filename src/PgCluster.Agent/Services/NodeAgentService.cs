@@ -11,10 +11,13 @@ using PgCluster.Protos.V1;
 namespace PgCluster.Agent.Services;
 
 /// <summary>The agent API of one node on the wire.</summary>
-internal sealed class NodeAgentService(AgentCommands node, DataLossCheck dataLoss) : NodeAgent.NodeAgentBase
+internal sealed class NodeAgentService(AgentCommands node, DataLossCheck dataLoss, LagMeter? lag = null) : NodeAgent.NodeAgentBase
 {
-    public override async Task<GetStatusResponse> GetStatus(GetStatusRequest request, ServerCallContext context) =>
-        new() { StatusJson = (await node.GetStatusAsync(context.CancellationToken).ConfigureAwait(false)).ToJson() };
+    public override async Task<GetStatusResponse> GetStatus(GetStatusRequest request, ServerCallContext context)
+    {
+        var report = await node.GetStatusAsync(context.CancellationToken).ConfigureAwait(false);
+        return new() { StatusJson = (lag?.Measure(report) ?? report).ToJson() };
+    }
 
     public override async Task<VoteResponse> Vote(VoteRequest request, ServerCallContext context) =>
         new() { StatusJson = (await Native("asked for its vote").VoteAsync(context.CancellationToken).ConfigureAwait(false)).ToJson() };

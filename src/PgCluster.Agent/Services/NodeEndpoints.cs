@@ -12,25 +12,15 @@ namespace PgCluster.Agent.Services;
 /// GET, HEAD and OPTIONS, as HAProxy's checks use them.
 /// </summary>
 internal sealed class NodeEndpoints(
-    AgentLoop node, IReadOnlyList<KeptPooler> poolers, HealthMonitor monitor, HealthGauges gauges, string cluster, string name, string? configFile)
+    AgentLoop node, IReadOnlyList<KeptPooler> poolers, LagMeter meter, HealthGauges gauges, string cluster, string name, string? configFile)
 {
     private static readonly string[] Methods = ["GET", "HEAD", "OPTIONS"];
     private readonly double _configHash = HashOf(configFile);
 
     /// <summary>As the agent judges it: a server of another cluster is no primary and no replica of this one.</summary>
-    private PostgresStatus? Status => node.LastStatus is { } last ? node.Describe(last).Postgres : null;
+    private NodeReport? Report => node.LastStatus is { } last ? meter.Measure(node.Describe(last)) : null;
 
-    private WalEnd End
-    {
-        get
-        {
-            // Who hears neither the leader's word in etcd nor every agent cannot know how far somebody has written meanwhile; who does not hear most of them, not even whether somebody does.
-            var end = WalEnd.Of(monitor.Servers, node.LastLeader);
-            return end.HasPrimary || monitor.HearsAll || (node.StoreReachable && node.LastLeader is not null)
-                ? end
-                : end with { HasPrimary = !monitor.HearsMost, Lsn = null };
-        }
-    }
+    private WalEnd End => meter.End;
 
     public void Map(IEndpointRouteBuilder routes)
     {
@@ -76,24 +66,28 @@ internal sealed class NodeEndpoints(
             return;
         }
 
-        var status = Status;
-        var holds = status is not null && yes(status) && asked.All(a => a.Limit!.Holds(status, End));
+        var report = Report;
+        var holds = report?.Postgres is { } status && yes(status) && asked.All(a => a.Limit!.Holds(status, End));
         context.Response.StatusCode = holds ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
         context.Response.ContentType = "application/json";
-        await context.Response.WriteAsync(node.LastStatus is { } last ? node.Describe(last).ToJson() : "{}", context.RequestAborted).ConfigureAwait(false);
+        await context.Response.WriteAsync(report?.ToJson() ?? "{}", context.RequestAborted).ConfigureAwait(false);
     });
 
     private string Metrics()
     {
         var text = new PrometheusText(PrometheusText.Label("cluster", cluster) + "," + PrometheusText.Label("node", name));
-        var status = Status;
+        var status = Report?.Postgres;
+        var standby = status?.Role == NodeRole.Standby ? status : null;
         text.Gauge("pgcluster_postgres_running", "1 when PostgreSQL accepts connections.", status?.State is NodeState.Running or NodeState.NotStreaming ? 1 : 0);
         text.Gauge("pgcluster_primary", "1 when this node runs as the primary.", status is { Role: NodeRole.Primary, State: NodeState.Running } ? 1 : 0);
         text.Gauge("pgcluster_streaming", "1 when this standby streams.", status is { Role: NodeRole.Standby, State: NodeState.Running } ? 1 : 0);
         text.Gauge("pgcluster_timeline", "Timeline of the latest record.", status?.Timeline ?? 0);
         text.Gauge("pgcluster_lsn_bytes", "Write position of a primary, receive position of a standby, in bytes.", status?.Lsn?.Value ?? 0);
         text.Gauge("pgcluster_replay_lsn_bytes", "Replay position of a standby, in bytes.", status?.ReplayLsn?.Value ?? 0);
-        text.Gauge("pgcluster_replay_lag_seconds", "Seconds since the last replayed commit while WAL is outstanding.", status?.ReplayLagSeconds ?? 0);
+        text.Gauge("pgcluster_replay_lag_seconds", "Seconds that a standby's replay is behind the primary; NaN when unknown.",
+            standby is null ? 0 : End.SecondsBehind(standby) ?? double.NaN);
+        text.Gauge("pgcluster_replay_lag_bytes", "Bytes of the primary's WAL that a standby has not replayed; NaN when unknown.",
+            standby is null ? 0 : End.BytesBehind(standby) ?? double.NaN);
         text.Gauge("pgcluster_archive_backlog_segments", "WAL segments that wait for the archiver.", status?.ArchiveBacklog ?? 0);
         text.Gauge("pgcluster_slot_xmin_age", "Age in transactions of the oldest xmin or catalog_xmin of a replication slot.",
             status?.Slots.Max(s => s.XminAge) ?? 0);

@@ -148,6 +148,10 @@ internal static class Checkup
             var status = node.Node;
             yield return (status.State, status.Role) switch
             {
+                _ when node.IsAhead => new("StandbyStreams", CheckStatus.Failed,
+                    $"{node.Name} has WAL up to {status.Lsn}, but the primary has written only up to {primary?.Node.Lsn} on the same timeline",
+                    $"the primary may have lost commits: stop writes and copy the data directory of {node.Name} before any node is repaired",
+                    Reason.SplitBrain),
                 (NodeState.Running, NodeRole.Standby) when node.Postgres is { ReplayPaused: true } paused => Paused(node.Name, paused, primary?.Postgres),
                 (NodeState.Running, NodeRole.Standby) when primary is null || status.Timeline == primary.Node.Timeline =>
                     new("StandbyStreams", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{node.Name} streams from {status.Upstream ?? "its primary"} on timeline {status.Timeline}, {status.LagBytes ?? 0} bytes behind")),

@@ -25,6 +25,9 @@ internal sealed class HealthMonitor(
     private long _writtenAt;
     private volatile bool _written;
 
+    /// <summary>Called after each round of probes.</summary>
+    public Action? Probed { get; set; }
+
     /// <summary>Completes once, when the first round is written, whatever it found: until then this observer has no say.</summary>
     public Task FirstRound => _firstRound.Task;
 
@@ -94,6 +97,8 @@ internal sealed class HealthMonitor(
                 HealthLog.Turned(logger, observer, probe.Node, node.State, probe.Detail);
             }
         }
+
+        Probed?.Invoke();
     }
 
     private async Task TryWriteAsync(CancellationToken cancellationToken)

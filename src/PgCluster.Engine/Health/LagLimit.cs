@@ -7,7 +7,7 @@ namespace PgCluster.Engine.Health;
 
 /// <summary>How far a standby may be behind: in bytes of WAL, or in time.</summary>
 /// <param name="Bytes">Bytes the primary has written and the standby has not replayed; null when the limit is a time.</param>
-/// <param name="Time">Age of the last replayed commit while WAL is outstanding; null when the limit is a size.</param>
+/// <param name="Time">How long replay may be behind the primary; null when the limit is a size.</param>
 internal sealed record LagLimit(long? Bytes, TimeSpan? Time)
 {
     private static readonly (string Unit, int Shift)[] Units =
@@ -68,7 +68,7 @@ internal sealed record WalEnd(bool HasPrimary, int Timeline, Lsn? Lsn)
     public long? BytesBehind(PostgresStatus standby) =>
         Lsn is { } end && standby.Timeline >= Timeline && (standby.ReplayLsn ?? standby.Lsn) is { } replayed ? replayed.BytesBehind(end) : null;
 
-    /// <summary>Age of its last replayed commit while WAL is outstanding; null when unknown.</summary>
+    /// <summary>Seconds that its replay is behind; null when unknown.</summary>
     public double? SecondsBehind(PostgresStatus standby) => standby.ReplayLagSeconds ?? (!HasPrimary && BytesBehind(standby) == 0 ? 0 : null);
 
     /// <summary>A node with its lag, also where that cannot be counted from a primary.</summary>

@@ -49,7 +49,10 @@ internal sealed partial record PostgresStatus
     /// <summary>Replay position of a standby.</summary>
     public Lsn? ReplayLsn { get; init; }
 
-    /// <summary>Seconds since the last replayed commit while WAL is outstanding; 0 when caught up; null on a primary.</summary>
+    /// <summary>
+    /// Seconds that a standby's replay is behind; null on a primary and when unknown. A probe knows only the age of the last replayed commit
+    /// while received WAL is outstanding; the agent's answers over gRPC and HTTP add what <see cref="Health.StandbyLag"/> measures.
+    /// </summary>
     public double? ReplayLagSeconds { get; init; }
 
     /// <summary>host:port a standby streams from; null when it does not.</summary>

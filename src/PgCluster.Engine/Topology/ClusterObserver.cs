@@ -1,6 +1,7 @@
 using System.Globalization;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
+using PgCluster.Engine.Health;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Maintenance;
 using PgCluster.Engine.Nodes;
@@ -25,8 +26,10 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     {
         var suspended = SuspendedAsync(cancellationToken);
         var answers = await Task.WhenAll(config.Nodes.Select(n => AskAsync(n, cancellationToken))).ConfigureAwait(false);
+        (NodeConfig Node, NodeReport? Report, string Error)[] reports = [.. answers.Select(a => (a.Node, a.Report, a.Error))];
+        var ahead = await FindAheadAsync(reports, cancellationToken).ConfigureAwait(false);
         return PgcmNodes.Seen(
-            Combine([.. answers.Select(a => (a.Node, a.Report, a.Error))], await suspended.ConfigureAwait(false)),
+            Combine(reports, await suspended.ConfigureAwait(false), ahead),
             answers.Where(a => a.IsPgcm).Select(a => a.Node.Name).ToHashSet(StringComparer.Ordinal));
     }
 
@@ -109,18 +112,35 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     public async Task<ClusterView> ObserveForCheckupAsync(CancellationToken cancellationToken) =>
         await _inspector.ForCheckupAsync(await ObserveAsync(cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
 
+    /// <summary>The standbys that are ahead of the primary. The reports were made at different moments, so the primary is asked again.</summary>
+    public async Task<IReadOnlyCollection<string>> FindAheadAsync(
+        IReadOnlyList<(NodeConfig Node, NodeReport? Report, string Error)> answers, CancellationToken cancellationToken)
+    {
+        if (answers.FirstOrDefault(p => answers.Any(s => StandbyLag.IsAhead(s.Report?.Postgres, p.Report?.Postgres))).Node is not { } primary)
+        {
+            return [];
+        }
+
+        var later = (await AskAsync(primary, cancellationToken).ConfigureAwait(false)).Report?.Postgres;
+        return [.. answers.Where(a => StandbyLag.IsAhead(a.Report?.Postgres, later)).Select(a => a.Node.Name)];
+    }
+
     /// <summary>Turns the agents' reports into rows: lag, synchronous state and upstream come from looking at all of them together.</summary>
     /// <param name="answers">Of each node what its agent answered, or why there is no answer.</param>
     /// <param name="suspended">The nodes out of service.</param>
+    /// <param name="ahead">The result of <see cref="FindAheadAsync"/>: the lag of these standbys is unknown, not 0.</param>
     public IReadOnlyList<NodeObservation> Combine(
-        IReadOnlyList<(NodeConfig Node, NodeReport? Report, string Error)> answers, IReadOnlyDictionary<string, NodeSuspension> suspended)
+        IReadOnlyList<(NodeConfig Node, NodeReport? Report, string Error)> answers,
+        IReadOnlyDictionary<string, NodeSuspension> suspended,
+        IReadOnlyCollection<string>? ahead = null)
     {
         var primary = answers.FirstOrDefault(a => a.Report?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running }).Report?.Postgres;
         return [.. answers.Select(a =>
         {
             var server = a.Report?.Postgres;
             var peer = primary?.Standbys.FirstOrDefault(s => s.Name == a.Node.Name);
-            var applied = server?.ReplayLsn ?? server?.Lsn;
+            var isAhead = ahead?.Contains(a.Node.Name) == true;
+            var applied = isAhead ? null : server?.ReplayLsn ?? server?.Lsn;
             return new NodeObservation(
                 new ClusterNode
                 {
@@ -135,7 +155,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
                     Lsn = server?.Lsn?.ToString(),
                     ReplayLsn = server?.ReplayLsn?.ToString(),
                     LagBytes = server?.Role == NodeRole.Standby && primary?.Lsn is { } written && applied is { } replayed ? replayed.BytesBehind(written) : null,
-                    LagSeconds = server?.ReplayLagSeconds,
+                    LagSeconds = isAhead ? null : server?.ReplayLagSeconds,
                     Upstream = server?.UpstreamAddress is { } upstream ? NameOf(upstream) : null,
                     FailureDomain = a.Node.FailureDomain,
                     Weight = a.Node.Weight,
@@ -150,6 +170,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
                 },
                 server)
             {
+                IsAhead = isAhead,
                 Address = a.Report?.Address,
                 CannotLead = a.Report?.CannotLead,
                 Pacemaker = a.Report?.Pacemaker,

@@ -104,6 +104,9 @@ internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgre
     /// <summary>What its agent sees of Pacemaker; null when it does not answer, or Pacemaker is not the manager.</summary>
     public PacemakerReport? Pacemaker { get; init; }
 
+    /// <summary>True for a standby that has more WAL on the primary's timeline than the primary: the primary has lost data.</summary>
+    public bool IsAhead { get; init; }
+
     /// <summary>What <see cref="ClusterInspector"/> found; null when the agent was not asked, or did not answer.</summary>
     public NodeInspection? Inspection { get; init; }
 

@@ -1,4 +1,6 @@
+using System.Net;
 using Npgsql;
+using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -96,6 +98,49 @@ public sealed class HiddenFaultTests(ClusterLab lab)
         }
     }
 
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_standby_that_receives_nothing_falls_behind_in_seconds_and_bytes()
+    {
+        var standby = await StandbyAsync();
+        var primary = await lab.PrimaryAsync();
+        using var http = new HttpClient { BaseAddress = new Uri(lab.Info.Servers.Single(s => s.Name == standby).Http) };
+        await UntilReplicaAsync(HttpStatusCode.OK);
+
+        // The standby must go on believing that it streams.
+        await ExecuteAsync(standby, "ALTER SYSTEM SET wal_receiver_timeout = 0");
+        await ExecuteAsync(standby, "SELECT pg_reload_conf()");
+        var pid = await ExecuteAsync(primary, $"SELECT pid FROM pg_stat_replication WHERE application_name = '{standby}'");
+        var sender = ProcessIdentity.Find((int)pid!)!.Value;
+        sender.Signal(UnixSignal.Stop);
+        try
+        {
+            await lab.WriteThroughAsync("app");
+            await UntilReplicaAsync(HttpStatusCode.ServiceUnavailable);
+            var metrics = await http.GetStringAsync(new Uri("/metrics", UriKind.Relative), Token);
+            Assert.Matches(@"\npgcluster_streaming\S+ 1\n", metrics);
+            Assert.Matches(@"\npgcluster_replay_lag_seconds\S+ [1-9]", metrics);
+            Assert.Matches(@"\npgcluster_replay_lag_bytes\S+ [1-9]", metrics);
+            await Poll.UntilAsync("reads go to the other standby only", async () =>
+                (await lab.Cluster.FindReadNodeAsync(new ReadRequest { MaxLag = TimeSpan.FromSeconds(2) }, Token))
+                    .Considered.Single(c => c.Node == standby).Reasons.Any(r => r.Contains("s behind, the limit is 2 s", StringComparison.Ordinal)));
+        }
+        finally
+        {
+            sender.Signal(UnixSignal.Continue);
+            await ExecuteAsync(standby, "ALTER SYSTEM RESET wal_receiver_timeout");
+            await ExecuteAsync(standby, "SELECT pg_reload_conf()");
+        }
+
+        await UntilReplicaAsync(HttpStatusCode.OK);
+
+        Task UntilReplicaAsync(HttpStatusCode expected) => Poll.UntilAsync($"/replica?lag=2s is {expected}", async () =>
+        {
+            using var answer = await http.GetAsync(new Uri("/replica?lag=2s", UriKind.Relative), Token);
+            return answer.StatusCode == expected;
+        });
+    }
+
     private static string Failed(IEnumerable<PreflightCheck> checks, string name) =>
         string.Join('\n', checks.Where(c => c.Name == name && c.Status == CheckStatus.Failed).Select(c => c.Evidence));
 
@@ -119,10 +164,10 @@ public sealed class HiddenFaultTests(ClusterLab lab)
         return connection;
     }
 
-    private async Task ExecuteAsync(string node, string sql)
+    private async Task<object?> ExecuteAsync(string node, string sql)
     {
         await using var connection = await ConnectAsync(node);
         await using var command = new NpgsqlCommand(sql, connection);
-        await command.ExecuteNonQueryAsync(Token);
+        return await command.ExecuteScalarAsync(Token);
     }
 }

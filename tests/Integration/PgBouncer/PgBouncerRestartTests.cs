@@ -309,7 +309,7 @@ public sealed class PgBouncerRestartTests
     }
 
     private static PgBouncerRestart RestartOf(PgBouncerServer bouncer, bool socket = false) =>
-        new("demo", "app", socket ? bouncer.Socket : bouncer.Tcp, PgBouncerServer.Admin, PgBouncerServer.Password, TimeProvider.System);
+        new("demo", "app", socket ? bouncer.Socket : bouncer.Tcp, PgBouncerServer.Admin, () => PgBouncerServer.Password, TimeProvider.System);
 
     private static async Task AssertRefusedAsync(PgBouncerServer bouncer, Reason reason, string word)
     {

@@ -28,7 +28,7 @@ public sealed class PasswordFileLoginTests
         var server = lab.Reopen("pg01", o => o with { PassFile = file });
         var link = new UpstreamLink(lab.Options("pg01"), lab.Address("pg01"), server.BuildConnectionInfo(null, lab.Address("pg01")));
         Write(file, ShortLine);
-        Assert.Contains("No password", (await server.ProbeAsync(Token)).Evidence, StringComparison.Ordinal);
+        Assert.True((await server.ProbeAsync(Token)).RefusesAgent);
         await Assert.ThrowsAsync<Npgsql.NpgsqlException>(() => link.ReadAsync(Token));
 
         Write(file, ShortLine + "*:*:*:postgres:hush\n");
