@@ -30,6 +30,7 @@ static class TestAreas
         ["src/PgCluster.Core/Postgres/"] = ["Postgres", "Switchover"],
         ["src/PgCluster.Core/Process/"] = ["Process", "Postgres"],
         ["src/PgCluster.Engine/"] = ["Failover"],
+        ["src/PgCluster.Engine/Archive/"] = ["Archive", "Postgres", "Failover"],
         ["src/PgCluster.Engine/Daemons/"] = ["Daemons", "Upgrade"],
         ["src/PgCluster.Engine/Election/"] = ["Election", "Failover"],
         ["src/PgCluster.Engine/Events/"] = ["Events", "Health"],

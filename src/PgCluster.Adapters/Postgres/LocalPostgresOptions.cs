@@ -53,6 +53,9 @@ internal sealed record LocalPostgresOptions
     /// <summary>How long a start waits for a dead predecessor to be reaped, or its last backends to end; and a promotion for sessions that were told to end.</summary>
     public TimeSpan LeftoverTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>Bytes of disk space for the WAL that rewinds and base backups discard; 0 keeps none.</summary>
+    public long KeepWalLimit { get; init; }
+
     /// <remarks>Without the password.</remarks>
     public override string ToString() => $"{NodeName} at {Host}:{Port}, {DataDirectory}";
 }

@@ -21,38 +21,26 @@ internal sealed partial class LocalPostgresServer
     public async Task<DetachedStandby> DetachFromUpstreamAsync(TimeSpan replayBudget, CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
-        var postmaster = FindPostmaster() ?? throw Unavailable("cannot be detached from its upstream: it does not run");
+        _ = FindPostmaster() ?? throw Unavailable("cannot be detached from its upstream: it does not run");
         try
         {
+            var autoConf = InData(PostgresAutoConf.FileName);
+            await WriteDetachmentAsync(autoConf, cancellationToken).ConfigureAwait(false);
+
+            // Meanwhile, but before anybody is told: after a power cut it must not come back as a standby of the old upstream.
+            var synced = Task.Run(() => DurableFile.Sync(autoConf), CancellationToken.None);
+            FindPostmaster()?.Signal(UnixSignal.Hangup);
+            var detached = new Dictionary<string, string> { ["primary_conninfo"] = "" };
+            await EnforceAsync(detached, mayRestart: () => Task.FromResult(true), cancellationToken).ConfigureAwait(false);
             var connection = await _sql.OpenAsync(cancellationToken).ConfigureAwait(false);
             await using (connection.ConfigureAwait(false))
             {
                 var look = await StandbySnapshot.TakeAsync(connection, cancellationToken).ConfigureAwait(false);
-                if (look.StartupPid == 0)
-                {
-                    throw Unavailable("cannot be detached from its upstream: it is no standby");
-                }
-
-                var autoConf = InData(PostgresAutoConf.FileName);
-                await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
-                try
-                {
-                    EditAutoConf(autoConf, conf => Detach(conf, look), sync: false);
-                }
-                finally
-                {
-                    _gate.Release();
-                }
-
-                // Meanwhile, but before anybody is told: after a power cut it must not come back as a standby of the old upstream.
-                var synced = Task.Run(() => DurableFile.Sync(autoConf), CancellationToken.None);
-                postmaster.Signal(UnixSignal.Hangup);
                 var standby = await UpstreamDetachment.WaitAsync(connection, look, replayBudget, _time, cancellationToken).ConfigureAwait(false)
                     ?? throw Unavailable("could not be detached from its upstream: it stopped being a standby");
-                if (await PostgresConnection.ScalarAsync(connection, $"SELECT ({UnreplayedWal.Sql})::text", cancellationToken).ConfigureAwait(false) is { } facts)
+                if (await FindEndOfWalAsync(connection, standby.Timeline, standby.ReplayedLsn, cancellationToken).ConfigureAwait(false) is { } end)
                 {
-                    using var document = JsonDocument.Parse(facts);
-                    standby = standby with { ReceivedLsn = _unreplayed.FindEnd(document.RootElement, standby.Timeline, standby.ReplayedLsn, cancellationToken) };
+                    standby = standby with { ReceivedLsn = end };
                 }
 
                 await synced.ConfigureAwait(false);
@@ -115,13 +103,17 @@ internal sealed partial class LocalPostgresServer
         {
             await RefuseRunning_NeedsGateAsync("rewound", cancellationToken).ConfigureAwait(false);
             var link = await LinkAsync(upstream, cancellationToken).ConfigureAwait(false);
+
+            // pg_rewind may need WAL from the archive.
+            EditAutoConf_NeedsGate(ResumeRestore);
             var rewind = new PgRewind(
                 _options.DataDirectory, FindBinDirectory(), FindConfigFile(), link, Tools(), Owner, _time);
             var changed = await ReachAsync(upstream, () => rewind.RunAsync(cancellationToken)).ConfigureAwait(false);
-            EditAutoConf_NeedsGate(conf => SetUpstream(conf, upstream));
+            var inForce = await ConnectionInForceAsync(cancellationToken).ConfigureAwait(false);
+            EditAutoConf_NeedsGate(conf => SetUpstream(conf, upstream, inForce));
             DurableFile.Delete(InData(DetachedConnectionFile));
             DurableFile.Write(InData(StandbySignal), "", PrivateFile, Owner);
-            var kept = rewind.Finish(keepCopy);
+            var kept = rewind.Finish(keepCopy, Kept());
             PostgresLog.Rewound(_logger, _options.NodeName, upstream.Name, changed, kept ?? "", ElapsedMs(began));
             return new RejoinResult(changed, kept);
         }
@@ -146,13 +138,15 @@ internal sealed partial class LocalPostgresServer
             // A node that has no configuration of its own gets the upstream's, which says where the upstream listens.
             var hasOwn = FindConfigFile().Length > 0 || (Directory.Exists(_options.DataDirectory) && NodeFiles.Find(_options.DataDirectory).Count > 0);
             var listens = hasOwn ? null : await ReachAsync(upstream, () => link.ReadListenAddressesAsync(cancellationToken)).ConfigureAwait(false);
+            var inForce = await ConnectionInForceAsync(cancellationToken).ConfigureAwait(false);
             var clone = await ReachAsync(upstream, () => backup.CopyAsync(cancellationToken)).ConfigureAwait(false);
             EditAutoConf(
                 Path.Combine(clone, PostgresAutoConf.FileName),
-                conf => SetUpstream(conf, upstream) | (listens is not null && SetOwnAddress(conf, listens, upstream)));
+                conf => SetUpstream(conf, upstream, inForce) | (listens is not null && SetOwnAddress(conf, listens, upstream)));
             DurableFile.Delete(Path.Combine(clone, DetachedConnectionFile));
             DurableFile.Write(Path.Combine(clone, StandbySignal), "", PrivateFile, Owner);
-            kept = backup.Swap(keepOld);
+            var wal = keepOld ? null : await KeepWalAsync(link, cancellationToken).ConfigureAwait(false);
+            kept = backup.Swap(keepOld) ?? wal;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -163,9 +157,15 @@ internal sealed partial class LocalPostgresServer
             _gate.Release();
         }
 
+        await SuspendRestoreForStartAsync(cancellationToken).ConfigureAwait(false);
         await (start ?? StartAsync)(cancellationToken).ConfigureAwait(false);
-        while ((await ProbeAsync(cancellationToken).ConfigureAwait(false)).State != NodeState.Running)
+        while (await ProbeAsync(cancellationToken).ConfigureAwait(false) is { State: not NodeState.Running } status)
         {
+            if (status.PostmasterPid == 0)
+            {
+                throw Unavailable($"ended before its new base backup streamed from {upstream.Name}. Its log is {_options.LogFile}");
+            }
+
             await Task.Delay(StreamingPoll, _time, cancellationToken).ConfigureAwait(false);
         }
 
@@ -193,6 +193,69 @@ internal sealed partial class LocalPostgresServer
             _gate.Release();
         }
     }
+
+    private async Task WriteDetachmentAsync(string autoConf, CancellationToken cancellationToken)
+    {
+        var connection = await _sql.OpenAsync(cancellationToken).ConfigureAwait(false);
+        await using var closing = connection.ConfigureAwait(false);
+        var look = await StandbySnapshot.TakeAsync(connection, cancellationToken).ConfigureAwait(false);
+        if (look.StartupPid == 0)
+        {
+            throw Unavailable("cannot be detached from its upstream: it is no standby");
+        }
+
+        var restores = await PostgresConnection.ScalarAsync(connection, HasRestoreCommandSql, cancellationToken).ConfigureAwait(false) == "True";
+        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            EditAutoConf(autoConf, conf => Detach(conf, look) | (restores && SuspendRestore(conf)), sync: false);
+        }
+        finally
+        {
+            _gate.Release();
+        }
+    }
+
+    /// <summary>Where the WAL ends that a standby received before its start; null when it has received more since.</summary>
+    private async Task<Lsn?> FindEndOfWalAsync(NpgsqlConnection connection, int timeline, Lsn replayed, CancellationToken cancellationToken)
+    {
+        if (await PostgresConnection.ScalarAsync(connection, $"SELECT ({UnreplayedWal.Sql})::text", cancellationToken).ConfigureAwait(false) is not { } facts)
+        {
+            return null;
+        }
+
+        using var document = JsonDocument.Parse(facts);
+        return _unreplayed.FindEnd(document.RootElement, timeline, replayed, cancellationToken);
+    }
+
+    /// <summary>Copies the WAL that a new base backup is about to replace, unless the upstream has all of it.</summary>
+    private async Task<string?> KeepWalAsync(UpstreamLink link, CancellationToken cancellationToken)
+    {
+        if (PgRewind.DiscardedFiles(_options.DataDirectory) is { } saved)
+        {
+            return Kept().Keep(saved, move: false);
+        }
+
+        if (!File.Exists(InData(Path.Combine("global", "pg_control"))))
+        {
+            return null;
+        }
+
+        var upstream = await ReachAsync(link.Upstream, () => link.ReadAsync(cancellationToken)).ConfigureAwait(false);
+        try
+        {
+            var control = await ControlData.ReadAsync(_options.DataDirectory, FindBinDirectory(), Owner, _time, cancellationToken).ConfigureAwait(false);
+            return Kept().Keep(OwnWal.Read(_options.DataDirectory, control).FilesMissingFrom(upstream), move: false);
+        }
+        catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException or FormatException)
+        {
+            // A damaged data directory is one of the reasons for a base backup.
+            PostgresLog.WalNotKept(_logger, _options.NodeName, e.Message);
+            return null;
+        }
+    }
+
+    private KeptWal Kept() => new(_options, Owner, _time, _logger);
 
     /// <summary>Empties primary_conninfo, but keeps what stood there: only an operator knows its sslmode and the like.</summary>
     private bool Detach(PostgresAutoConf conf, StandbySnapshot look)
@@ -228,23 +291,18 @@ internal sealed partial class LocalPostgresServer
         return PostgresAutoConf.Parse(File.Exists(path) ? await File.ReadAllTextAsync(path, cancellationToken).ConfigureAwait(false) : "");
     }
 
-    /// <summary>primary_conninfo of a standby whose operator wrote it elsewhere than ALTER SYSTEM does; null when it stands there, or the server does not answer.</summary>
+    /// <summary>primary_conninfo where an operator or Patroni wrote it elsewhere than ALTER SYSTEM does; null when it stands there, or nowhere.</summary>
     private async Task<string?> ConnectionInForceAsync(CancellationToken cancellationToken)
     {
-        if (FindPostmaster() is null || ExistingConnectionInfo(await ReadAutoConfAsync(cancellationToken).ConfigureAwait(false)) is not null)
+        if (_options.UpstreamElsewhere || !File.Exists(InData("PG_VERSION"))
+            || ExistingConnectionInfo(await ReadAutoConfAsync(cancellationToken).ConfigureAwait(false)) is not null)
         {
             return null;
         }
 
-        try
-        {
-            return await _sql.ScalarAsync("SELECT setting FROM pg_settings WHERE name = 'primary_conninfo'", _options.ConnectTimeout, cancellationToken).ConfigureAwait(false) is { Length: > 0 } text ? text : null;
-        }
-        catch (Exception e) when (e is NpgsqlException or TimeoutException)
-        {
-            // It may be starting: what leads to the upstream is known without it, but for what only its operator knows.
-            return null;
-        }
+        var text = await AskIfRunningAsync("SELECT setting FROM pg_settings WHERE name = 'primary_conninfo'", cancellationToken).ConfigureAwait(false)
+            ?? await ReadConfiguredAsync("primary_conninfo", cancellationToken).ConfigureAwait(false);
+        return text is "" ? null : text;
     }
 
     private async Task<RejoinNode> InspectNodeAsync(CancellationToken cancellationToken)
@@ -306,7 +364,9 @@ internal sealed partial class LocalPostgresServer
         var own = work.Phase != RewindPhase.None ? work.OwnFiles : Swap().IsCutShort ? BaseBackup.OwnFiles(CopyPlace.OfData(_options.DataDirectory)) : _options.DataDirectory;
         var path = Path.Combine(own, PostgresAutoConf.FileName);
         var conf = PostgresAutoConf.Parse(File.Exists(path) ? await File.ReadAllTextAsync(path, cancellationToken).ConfigureAwait(false) : "");
-        return new UpstreamLink(_options, upstream, BuildConnectionInfo(ExistingConnectionInfo(conf), upstream));
+        var existing = ExistingConnectionInfo(conf)
+            ?? (own == _options.DataDirectory ? await ConnectionInForceAsync(cancellationToken).ConfigureAwait(false) : null);
+        return new UpstreamLink(_options, upstream, BuildConnectionInfo(existing, upstream));
     }
 
     /// <summary>For every probe, which has to be cheap and must not fail by it.</summary>

@@ -8,20 +8,26 @@ namespace PgCluster.Adapters.Postgres;
 /// <content>Primary or standby: promotion, the upstream, replay, and the settings in postgresql.auto.conf that go with them.</content>
 internal sealed partial class LocalPostgresServer
 {
+    private static readonly string[] UpstreamSettings = ["primary_conninfo", "primary_slot_name"];
+
     public async Task<int> PromoteAsync(CancellationToken cancellationToken)
     {
         const string IsStandby = "SELECT pg_is_in_recovery()";
         const string Timeline = "SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)";
         var began = _time.GetTimestamp();
-        var postmaster = FindPostmaster() ?? throw Unavailable("cannot be promoted: it does not run");
+        using var change = BeginRoleChange();
         try
         {
+            await LeaveArchiveAsync(onlyIfHanging: false, cancellationToken).ConfigureAwait(false);
+            var postmaster = FindPostmaster() ?? throw Unavailable("cannot be promoted: it does not run");
             var connection = await _sql.OpenAsync(cancellationToken).ConfigureAwait(false);
             await using (connection.ConfigureAwait(false))
             {
                 var wasStandby = await PostgresConnection.ScalarAsync(connection, IsStandby, cancellationToken).ConfigureAwait(false) == "True";
                 if (wasStandby)
                 {
+                    await InheritUnarchivedWalAsync(postmaster, connection, cancellationToken).ConfigureAwait(false);
+
                     // The same two steps as pg_promote and pg_ctl, which then look ten times a second only.
                     var file = Path.Combine(_options.DataDirectory, "promote");
                     DurableFile.Replace(file, "", PrivateFile, Owner, flush: false);
@@ -87,8 +93,35 @@ internal sealed partial class LocalPostgresServer
 
     public async Task FollowAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
+        var wasRunning = FindPostmaster() is not null;
+        var before = (await ReadAutoConfAsync(cancellationToken).ConfigureAwait(false)).Get("primary_conninfo");
         await PrepareStandbyAsync(upstream, cancellationToken).ConfigureAwait(false);
+        if (!wasRunning)
+        {
+            await SuspendRestoreForStartAsync(cancellationToken).ConfigureAwait(false);
+        }
+
         await StartAsync(cancellationToken).ConfigureAwait(false);
+        if (!wasRunning)
+        {
+            return;
+        }
+
+        var conf = await ReadAutoConfAsync(cancellationToken).ConfigureAwait(false);
+        var settings = UpstreamSettings.Where(name => conf.Get(name) is not null).ToDictionary(name => name, name => conf.Get(name)!);
+        await EnforceAsync(settings, IsStrandedAsync, cancellationToken).ConfigureAwait(false);
+        try
+        {
+            await LeaveArchiveAsync(onlyIfHanging: before == conf.Get("primary_conninfo"), cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is NpgsqlException or TimeoutException)
+        {
+            throw Unavailable($"stopped answering while it was pointed to {upstream.Name}", e);
+        }
+
+        // A standby that streams may be confirming commits.
+        async Task<bool> IsStrandedAsync() => await AskIfRunningAsync(
+            "SELECT count(*) FROM pg_stat_wal_receiver WHERE status = 'streaming'", cancellationToken).ConfigureAwait(false) == "0";
     }
 
     /// <summary><see cref="FollowAsync"/> without the start of a server that does not run.</summary>
@@ -190,65 +223,6 @@ internal sealed partial class LocalPostgresServer
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {
             throw Unavailable($"did not answer while waiting for the replay of {lsn}", e);
-        }
-    }
-
-    public async Task SetAsync(IReadOnlyDictionary<string, string> settings, CancellationToken cancellationToken)
-    {
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
-        try
-        {
-            if (EditAutoConf_NeedsGate(conf => settings.Aggregate(false, (changed, s) => conf.Set(s.Key, s.Value) | changed)))
-            {
-                FindPostmaster()?.Signal(UnixSignal.Hangup);
-            }
-        }
-        finally
-        {
-            _gate.Release();
-        }
-    }
-
-    public async Task SetSynchronousStandbysAsync(string value, CancellationToken cancellationToken)
-    {
-        const string Setting = "synchronous_standby_names";
-        var isRunning = await WriteAsync(reload: true).ConfigureAwait(false);
-        PostgresLog.SynchronousStandbys(_logger, _options.NodeName, value);
-
-        // A value that PostgreSQL cannot read is only complained about in its log, and the old one stays.
-        var began = _time.GetTimestamp();
-        while (isRunning && await RunSqlAsync($"SELECT current_setting('{Setting}')", _options.ConnectTimeout, cancellationToken).ConfigureAwait(false) is var seen
-            && seen != value)
-        {
-            if (_time.GetElapsedTime(began) > ReloadTimeout)
-            {
-                throw Unavailable($"keeps {Setting} = '{seen}' after a reload with '{value}'; its log says why");
-            }
-
-            await PollDelayAsync(cancellationToken).ConfigureAwait(false);
-
-            // An ALTER SYSTEM that had read the file before it was written puts the old value back.
-            isRunning = await WriteAsync(reload: false).ConfigureAwait(false);
-        }
-
-        async Task<bool> WriteAsync(bool reload)
-        {
-            await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
-            try
-            {
-                var changed = EditAutoConf_NeedsGate(conf => conf.Set(Setting, value));
-                var running = FindPostmaster();
-                if (changed || reload)
-                {
-                    running?.Signal(UnixSignal.Hangup);
-                }
-
-                return running is not null;
-            }
-            finally
-            {
-                _gate.Release();
-            }
         }
     }
 

@@ -18,7 +18,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     private const string StandbySignal = "standby.signal";
     private const UnixFileMode PrivateFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const int ProtocolPollMs = 1;
-    private static readonly TimeSpan ReloadTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ReloadTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan LeftoverPoll = TimeSpan.FromMilliseconds(10);
 
     // A promotion that nothing holds up is over by then.
@@ -78,6 +78,8 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
                 status = ProbeQuery.WithUnreplayed(status, json!, _unreplayed, cancellationToken);
             }
 
+            status = await WithArchiveAsync(status, postmaster, cancellationToken).ConfigureAwait(false);
+            status = await WithFallbackAsync(status, postmaster, cancellationToken).ConfigureAwait(false);
             return status with
             {
                 Restoring = IsRestoring(),
@@ -107,19 +109,19 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
-        var (postmaster, isNew) = await FindOrSpawnAsync(cancellationToken).ConfigureAwait(false);
+        var (postmaster, isNew) = await FindOrSpawnAsync(null, cancellationToken).ConfigureAwait(false);
         try
         {
             await WaitUntilAcceptingAsync(postmaster, cancellationToken).ConfigureAwait(false);
         }
         catch (PgClusterException) when (isNew && !postmaster.IsRunning)
         {
-            if (!await RaiseLimitsAsync(cancellationToken).ConfigureAwait(false))
+            if (!await RemoveSocketLocksAsync(cancellationToken).ConfigureAwait(false) & !await RaiseLimitsAsync(cancellationToken).ConfigureAwait(false))
             {
                 throw;
             }
 
-            (postmaster, _) = await FindOrSpawnAsync(cancellationToken).ConfigureAwait(false);
+            (postmaster, _) = await FindOrSpawnAsync(null, cancellationToken).ConfigureAwait(false);
             await WaitUntilAcceptingAsync(postmaster, cancellationToken).ConfigureAwait(false);
         }
 
@@ -135,9 +137,12 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         LetGoOfListeners();
         if (FindPostmaster() is { } postmaster && postmaster.Signal(mode == ShutdownMode.Immediate ? UnixSignal.Quit : UnixSignal.Interrupt))
         {
-            await (mode == ShutdownMode.UntilCheckpoint
-                ? ShutdownCheckpoint.WaitAsync(postmaster, _options.DataDirectory, _time, cancellationToken)
-                : WaitForExitAsync(postmaster, cancellationToken)).ConfigureAwait(false);
+            await (mode switch
+            {
+                ShutdownMode.UntilCheckpoint => ShutdownCheckpoint.WaitAsync(postmaster, _options.DataDirectory, _time, cancellationToken),
+                ShutdownMode.Fast => WaitForExitWithoutArchiverAsync(postmaster, cancellationToken),
+                _ => WaitForExitAsync(postmaster, cancellationToken),
+            }).ConfigureAwait(false);
         }
 
         var control = await ReadControlAsync(cancellationToken).ConfigureAwait(false);
@@ -151,6 +156,8 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         PostgresLog.Stopped(_logger, _options.NodeName, mode.ToString(), ElapsedMs(began), control.IsClean, control.CheckpointLsn.ToString());
         return control.ToShutdown();
     }
+
+    public string? ReadCheckpointProgress() => FindPostmaster() is { } postmaster ? ShutdownCheckpoint.ReadProgress(postmaster, _time) : null;
 
     public Task CheckpointAsync(CancellationToken cancellationToken) => RunSqlAsync("CHECKPOINT", Timeout.InfiniteTimeSpan, cancellationToken);
 
@@ -298,12 +305,36 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
             ? child.Exit.WaitAsync(cancellationToken)
             : postmaster.WaitForExitAsync(_time, cancellationToken);
 
-    private async Task<(ProcessIdentity Postmaster, bool IsNew)> FindOrSpawnAsync(CancellationToken cancellationToken)
+    /// <summary>Only the archiver process is killed. Its command runs to its end, because a killed one may leave half a file in the archive.</summary>
+    private async Task WaitForExitWithoutArchiverAsync(ProcessIdentity postmaster, CancellationToken cancellationToken)
+    {
+        var exit = WaitForExitAsync(postmaster, cancellationToken);
+        var archiver = await ShutdownCheckpoint.WaitForAllButArchiverAsync(postmaster, exit, _options.DataDirectory, _time, cancellationToken)
+            .ConfigureAwait(false);
+        if (archiver?.Signal(UnixSignal.Kill) == true)
+        {
+            PostgresLog.ArchiverEnded(_logger, _options.NodeName);
+            try
+            {
+                _archiving?.Queue?.Remember([]);
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                // A broken archive may have filled the disk, which must not keep the server from stopping.
+            }
+        }
+
+        await exit.ConfigureAwait(false);
+    }
+
+    /// <param name="fallback">The arguments that name the fallback configuration; null for the server's own.</param>
+    private async Task<(ProcessIdentity Postmaster, bool IsNew)> FindOrSpawnAsync(string[]? fallback, CancellationToken cancellationToken)
     {
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
-            return FindPostmaster() is { } running ? (running, false) : (await Spawn_NeedsGateAsync(cancellationToken).ConfigureAwait(false), true);
+            return FindPostmaster() is { } running ? (running, false)
+                : (await Spawn_NeedsGateAsync(fallback, cancellationToken).ConfigureAwait(false), true);
         }
         finally
         {
@@ -311,7 +342,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         }
     }
 
-    private async Task<ProcessIdentity> Spawn_NeedsGateAsync(CancellationToken cancellationToken)
+    private async Task<ProcessIdentity> Spawn_NeedsGateAsync(string[]? fallback, CancellationToken cancellationToken)
     {
         if (new RewindWork(_options.DataDirectory).Phase is { } phase and not RewindPhase.None)
         {
@@ -325,11 +356,16 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
             EditAutoConf_NeedsGate(StandbySettings.ClearRecoveryTargets);
         }
 
+        if (fallback is null)
+        {
+            Fallback.Remove();
+        }
+
         _child = null;
         _sql.Forget();
         _logOffset = LogTail.Length(_options.LogFile);
         var process = await DetachedProcess.StartAsync(
-            new ProgramCommand(Path.Combine(FindBinDirectory(), "postgres"), ["-D", _options.DataDirectory, .. ConfigArguments])
+            new ProgramCommand(Path.Combine(FindBinDirectory(), "postgres"), ["-D", _options.DataDirectory, .. fallback ?? ConfigArguments])
             {
                 Account = Owner,
                 WorkingDirectory = "/",
@@ -418,6 +454,35 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         }
 
         await WaitForBackendsAsync(cancellationToken).ConfigureAwait(false);
+
+        // A power cut leaves it empty or full of zeros. No process works in the data directory, so none is about to write it.
+        if (File.Exists(InData(PostmasterFile.FileName)) && PostmasterFile.Read(_options.DataDirectory) is null)
+        {
+            File.Delete(InData(PostmasterFile.FileName));
+            PostgresLog.LockFileRemoved(_logger, _options.NodeName, InData(PostmasterFile.FileName));
+        }
+    }
+
+    /// <summary>Only after a failed start: finding the socket directories takes as long as a start. False when no file was stale.</summary>
+    private async Task<bool> RemoveSocketLocksAsync(CancellationToken cancellationToken)
+    {
+        var directories = await ReadConfiguredAsync("unix_socket_directories", cancellationToken).ConfigureAwait(false);
+        try
+        {
+            var removed = directories is null || DataDirectoryProcesses.FindAll(_options.DataDirectory).Count > 0 ? []
+                : StaleLockFiles.Remove(_options.DataDirectory, directories, _options.Port, Owner);
+            foreach (var file in removed)
+            {
+                PostgresLog.LockFileRemoved(_logger, _options.NodeName, file);
+            }
+
+            return removed.Count > 0;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The error of the start names the file.
+            return false;
+        }
     }
 
     private async Task WaitForBackendsAsync(CancellationToken cancellationToken)

@@ -72,6 +72,28 @@ internal sealed class OwnWal
     }
 
     /// <summary>
+    /// The files worth keeping when this WAL is replaced by the upstream's, the most valuable first: the timeline's history, the segments
+    /// from the fork on, then back to the checkpoint before it. None when the upstream has all of this WAL.
+    /// </summary>
+    internal IReadOnlyList<string> FilesMissingFrom(RejoinUpstream upstream)
+    {
+        var isSameSystem = upstream.SystemIdentifier == _control.Control.SystemIdentifier.ToString(System.Globalization.CultureInfo.InvariantCulture);
+        var fork = isSameSystem && History.ForkFrom(upstream.History) is { } common ? common.Lsn ?? upstream.Position : (Lsn?)null;
+        if (End <= fork)
+        {
+            return [];
+        }
+
+        var from = fork ?? _control.Control.CheckpointLsn;
+        var needed = SegmentsSinceCheckpointBefore(from).ToHashSet(StringComparer.Ordinal);
+        var first = from.Value / _segmentBytes;
+        var segments = Segments().Where(segment => needed.Contains(segment.Path))
+            .OrderBy(segment => segment.Number < first).ThenBy(segment => Math.Abs((long)segment.Number - (long)first));
+        var history = Path.Combine(_directory, TimelineHistory.FileName(History.Timeline));
+        return [.. File.Exists(history) ? [history] : Array.Empty<string>(), .. segments.Select(segment => segment.Path)];
+    }
+
+    /// <summary>
     /// Makes the WAL end at <paramref name="fork"/>: a standby replays everything it has on disk before it asks for more, and what lies beyond is not
     /// what the upstream has.
     /// </summary>

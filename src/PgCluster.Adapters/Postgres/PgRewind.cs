@@ -81,8 +81,18 @@ internal sealed class PgRewind(
         return changed;
     }
 
-    /// <summary>Takes the rewind's own directory away; what was discarded stays under another name when asked for.</summary>
-    internal string? Finish(bool keepCopy)
+    /// <summary>The saved files that only this node has, the most valuable first; null unless pg_rewind may have changed the data directory.</summary>
+    internal static IReadOnlyList<string>? DiscardedFiles(string dataDirectory)
+    {
+        var work = new RewindWork(dataDirectory);
+        return work.Phase is not (RewindPhase.Rewinding or RewindPhase.Rewound) || !Directory.Exists(work.Wal) ? null
+            : [.. (File.Exists(work.Discarded) ? File.ReadAllLines(work.Discarded) : Directory.GetFiles(work.Wal).Order(StringComparer.Ordinal).ToArray())
+                .Select(name => Path.Combine(work.Wal, Path.GetFileName(name))).Where(File.Exists)];
+    }
+
+    /// <summary>Takes the rewind's own directory away, and returns where the discarded WAL is kept.</summary>
+    /// <param name="keepCopy">True to keep all of it for ever; otherwise <paramref name="limited"/> keeps what fits.</param>
+    internal string? Finish(bool keepCopy, KeptWal limited)
     {
         string? kept = null;
         if (keepCopy && Directory.Exists(_work.Wal))
@@ -95,6 +105,10 @@ internal sealed class PgRewind(
             }
 
             Directory.Move(_work.Wal, kept);
+        }
+        else if (DiscardedFiles(dataDirectory) is { } files)
+        {
+            kept = limited.Keep(files, move: true);
         }
 
         _work.Remove();
@@ -129,7 +143,9 @@ internal sealed class PgRewind(
         }
 
         PrivateDirectory.Create(_work.Wal, owner);
-        foreach (var segment in own.SegmentsSinceCheckpointBefore(fork))
+        var discarded = own.FilesMissingFrom(upstream);
+        DurableFile.Write(_work.Discarded, string.Join('\n', discarded.Select(Path.GetFileName)), UnixFileMode.UserRead | UnixFileMode.UserWrite, owner);
+        foreach (var segment in own.SegmentsSinceCheckpointBefore(fork).Union(discarded, StringComparer.Ordinal))
         {
             cancellationToken.ThrowIfCancellationRequested();
             PrivateDirectory.CopyFile(segment, Path.Combine(_work.Wal, Path.GetFileName(segment)), owner);

@@ -46,7 +46,7 @@ internal sealed class PostgresAutoConf
             return false;
         }
 
-        var line = $"{name} = '{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'";
+        var line = Line(name, value);
         var last = _lines.FindLastIndex(existing => IsSetting(existing, name));
         if (last < 0)
         {
@@ -70,7 +70,31 @@ internal sealed class PostgresAutoConf
     /// <summary>Takes a setting out. False when it was not there.</summary>
     internal bool Remove(string name) => _lines.RemoveAll(line => IsSetting(line, name)) > 0;
 
+    /// <summary>Adds a line that wins over the setting's other lines, which stay. False when it does so already.</summary>
+    internal bool Override(string name, string value)
+    {
+        if (Get(name) == value)
+        {
+            return false;
+        }
+
+        RemoveOverride(name, value);
+        _lines.Add(Line(name, value));
+        return true;
+    }
+
+    /// <summary>Takes out the line of <see cref="Override"/>. False when it was not there.</summary>
+    internal bool RemoveOverride(string name, string value) => _lines.RemoveAll(line => IsSetting(line, name, value)) > 0;
+
+    /// <summary>True when any line has this value, whether or not it wins.</summary>
+    internal bool Has(string name, string value) => _lines.Exists(line => IsSetting(line, name, value));
+
     public override string ToString() => _lines.Count == 0 ? "" : string.Join('\n', _lines) + "\n";
+
+    private static string Line(string name, string value) =>
+        $"{name} = '{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'";
+
+    private static bool IsSetting(string line, string name, string value) => IsSetting(line, name) && ReadValue(line, NameLength(line)) == value;
 
     private static bool IsSetting(string line, string name)
     {

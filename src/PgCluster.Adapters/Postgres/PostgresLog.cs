@@ -52,4 +52,35 @@ internal static partial class PostgresLog
 
     [LoggerMessage(3020, LogLevel.Warning, "PostgreSQL of {Node} ended while it was starting. Its log says: {Lines}")]
     internal static partial void DiedStarting(ILogger logger, string node, string lines);
+
+    [LoggerMessage(3050, LogLevel.Information, "PostgreSQL of {Node}: restore_command is {State}")]
+    internal static partial void RestoreCommand(ILogger logger, string node, string state);
+
+    [LoggerMessage(3051, LogLevel.Warning, "PostgreSQL of {Node}: restarting the standby, because {Why}")]
+    internal static partial void RestartingStandby(ILogger logger, string node, string why);
+
+    [LoggerMessage(3052, LogLevel.Information, "PostgreSQL of {Node}: its configuration files are correct and in use again")]
+    internal static partial void ConfigurationCorrected(ILogger logger, string node);
+
+    [LoggerMessage(3053, LogLevel.Information, "PostgreSQL of {Node}: queued {Count} files that the former primary may not have archived")]
+    internal static partial void Inherited(ILogger logger, string node, int count);
+
+    [LoggerMessage(3054, LogLevel.Warning,
+        "PostgreSQL of {Node}: marked {File} as archived, because archive_command refuses it and accepts other files; no restore_command verified it")]
+    internal static partial void RefusalAccepted(ILogger logger, string node, string file);
+
+    [LoggerMessage(3055, LogLevel.Error, "PostgreSQL of {Node}: the WAL archive may have a gap: {Gap}. Take a new base backup")]
+    internal static partial void ArchiveGap(ILogger logger, string node, string gap);
+
+    [LoggerMessage(3056, LogLevel.Information, "PostgreSQL of {Node}: terminated the archiver after the shutdown checkpoint; its WAL is archived later")]
+    internal static partial void ArchiverEnded(ILogger logger, string node);
+
+    [LoggerMessage(3057, LogLevel.Warning, "PostgreSQL of {Node}: discarded WAL is not kept in full: {Why}")]
+    internal static partial void WalNotKept(ILogger logger, string node, string why);
+
+    [LoggerMessage(3058, LogLevel.Information, "PostgreSQL of {Node}: removed {Directory} to stay within rejoin.keep_wal_limit")]
+    internal static partial void KeptWalRemoved(ILogger logger, string node, string directory);
+
+    [LoggerMessage(3059, LogLevel.Warning, "PostgreSQL of {Node}: removed the stale lock file {File}")]
+    internal static partial void LockFileRemoved(ILogger logger, string node, string file);
 }

@@ -24,6 +24,9 @@ internal sealed class RewindWork
     /// <summary>Segments and pg_control as they were before pg_rewind.</summary>
     internal string Wal => Path.Combine(Root, "wal");
 
+    /// <summary>Names the files of <see cref="Wal"/> that are kept afterwards.</summary>
+    internal string Discarded => Path.Combine(Root, "discarded");
+
     internal RewindPhase Phase
     {
         get

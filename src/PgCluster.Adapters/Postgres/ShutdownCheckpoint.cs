@@ -2,32 +2,58 @@ using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <summary>The last record that a primary writes. Its postmaster ends later, when every standby has confirmed that record and every process has gone.</summary>
+/// <summary>The last record that a primary writes. Its postmaster ends later, when every standby has confirmed that record and the archiver has finished.</summary>
 internal static class ShutdownCheckpoint
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(2);
 
-    /// <summary>Waits until a primary that shuts down has written it and its archiver has nothing left to do, or else until the postmaster has ended.</summary>
+    // A healthy archiver with nothing but the last segment left is usually done by then.
+    private static readonly TimeSpan ArchiverGrace = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>Waits until a primary that shuts down has written it, or else until the postmaster has ended.</summary>
     internal static async Task WaitAsync(ProcessIdentity postmaster, string dataDirectory, TimeProvider time, CancellationToken cancellationToken)
     {
-        while (postmaster.IsRunning && !IsWrittenAndArchived(dataDirectory))
+        while (postmaster.IsRunning && ReadControl(dataDirectory) is not { State: ControlState.ShutDown })
         {
             await Task.Delay(BetweenLooks, time, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private static bool IsWrittenAndArchived(string dataDirectory)
+    /// <summary>Waits for <paramref name="exit"/>, or until the shutdown has only its archiver left to wait for, and returns that process.</summary>
+    internal static async Task<ProcessIdentity?> WaitForAllButArchiverAsync(
+        ProcessIdentity postmaster, Task exit, string dataDirectory, TimeProvider time, CancellationToken cancellationToken)
+    {
+        while (await Task.WhenAny(exit, Task.Delay(ArchiverGrace, time, cancellationToken)).ConfigureAwait(false) != exit)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            if (ReadControl(dataDirectory) is { IsClean: true } && Find(postmaster, "walsender") is null && Find(postmaster, "archiver") is { } archiver)
+            {
+                return archiver;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>A value that changes while the checkpointer writes or waits for the disk; null when there is no checkpointer.</summary>
+    internal static string? ReadProgress(ProcessIdentity postmaster, TimeProvider time) => Find(postmaster, "checkpointer") is { } checkpointer
+        ? $"{ProcessTree.IoOf(checkpointer.Pid)}{(ProcessStat.Read(checkpointer.Pid) is { State: 'D' } ? time.GetTimestamp() : 0)}"
+        : null;
+
+    /// <summary>By its title, "postgres: [cluster_name: ]TYPE …": a server that shuts down answers no query.</summary>
+    private static ProcessIdentity? Find(ProcessIdentity postmaster, string type) => ProcessTree.ChildrenOf(postmaster.Pid)
+        .Where(child => ProcessTree.TitleOf(child.Pid).Contains(type, StringComparer.Ordinal)).Cast<ProcessIdentity?>().FirstOrDefault();
+
+    private static ControlFile? ReadControl(string dataDirectory)
     {
         try
         {
-            // In this order: the last segment is marked for the archiver before the checkpoint begins. No other server would archive it.
-            return ControlFile.TryParse(File.ReadAllBytes(Path.Combine(dataDirectory, "global", "pg_control"))) is { State: ControlState.ShutDown }
-                && !Directory.EnumerateFiles(Path.Combine(dataDirectory, "pg_wal", "archive_status"), "*.ready").Any();
+            return ControlFile.TryParse(File.ReadAllBytes(Path.Combine(dataDirectory, "global", "pg_control")));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             // The end of the postmaster says the same.
-            return false;
+            return null;
         }
     }
 }

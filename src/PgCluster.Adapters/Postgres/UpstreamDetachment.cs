@@ -38,13 +38,9 @@ internal sealed class UpstreamDetachment
     internal static async Task<DetachedStandby?> WaitAsync(
         NpgsqlConnection connection, StandbySnapshot first, TimeSpan replayBudget, TimeProvider time, CancellationToken cancellationToken)
     {
-        if (ProcessIdentity.Find(first.StartupPid) is not { } startup || !startup.Signal(UnixSignal.Hangup) || ProcessSleep.Read(startup.Pid) is not { } sleep)
-        {
-            return null;
-        }
-
-        var detachment = new UpstreamDetachment(connection, time, startup, first, sleep);
-        if (!await detachment.WaitUntilReadAgainAsync(cancellationToken).ConfigureAwait(false)
+        // A startup process that is in restore_command reads its configuration before it asks for a WAL receiver, however late that is.
+        if (Begin(connection, first, time) is not { } detachment
+            || !await detachment.WaitUntilReadAgainAsync(() => detachment.RestoreCommand() is not null, cancellationToken).ConfigureAwait(false)
             || !await detachment.WaitUntilNothingIsReceivedAsync(cancellationToken).ConfigureAwait(false)
             || !await detachment.WaitForReplayAsync(replayBudget, cancellationToken).ConfigureAwait(false))
         {
@@ -55,11 +51,41 @@ internal sealed class UpstreamDetachment
         return new DetachedStandby(Math.Max(timeline, first.ReceiverTimeline), detachment._look.Received, detachment._look.Replayed);
     }
 
+    /// <summary>Waits until the startup process has read its configuration again.</summary>
+    /// <returns>The restore_command that keeps it from doing so for longer than <paramref name="patience"/>; otherwise null.</returns>
+    internal static async Task<ProcessIdentity?> WaitForReloadAsync(
+        NpgsqlConnection connection, StandbySnapshot first, TimeSpan patience, TimeProvider time, CancellationToken cancellationToken)
+    {
+        var began = time.GetTimestamp();
+        ProcessIdentity? overdue = null;
+        if (Begin(connection, first, time) is { } watch)
+        {
+            await watch.WaitUntilReadAgainAsync(IsOver, cancellationToken).ConfigureAwait(false);
+        }
+
+        return overdue;
+
+        bool IsOver()
+        {
+            var (waited, command) = (time.GetElapsedTime(began), watch.RestoreCommand());
+            overdue = command is { } running && (waited > patience || ProcessTree.AgeOf(running) > patience) ? running : null;
+            return overdue is not null || waited > patience * 2;
+        }
+    }
+
+    private static UpstreamDetachment? Begin(NpgsqlConnection connection, StandbySnapshot first, TimeProvider time) =>
+        ProcessIdentity.Find(first.StartupPid) is { } startup && startup.Signal(UnixSignal.Hangup) && ProcessSleep.Read(startup.Pid) is { } sleep
+            ? new UpstreamDetachment(connection, time, startup, first, sleep)
+            : null;
+
+    private ProcessIdentity? RestoreCommand() => ProcessTree.ChildrenOf(_startup.Pid) is [var command, ..] ? command : null;
+
     /// <summary>
     /// The startup process reads its configuration between any two records it replays and each time a wait for WAL ends. So it has read it when, after
     /// it took the signal, it went to sleep in such a wait, or waits on behalf of a record, or has replayed two records more.
     /// </summary>
-    private async Task<bool> WaitUntilReadAgainAsync(CancellationToken cancellationToken)
+    /// <param name="isEnough">Ends the wait earlier; asked once the signal is taken.</param>
+    private async Task<bool> WaitUntilReadAgainAsync(Func<bool> isEnough, CancellationToken cancellationToken)
     {
         Lsn? replayed = null;
         var records = 0;
@@ -69,7 +95,7 @@ internal sealed class UpstreamDetachment
             {
                 records += replayed is { } last && _look.Replayed != last ? 1 : 0;
                 replayed = _look.Replayed;
-                if (records >= 2 || (_oneSleep && IsWaitOfReplay(_look.StartupWaitsFor)))
+                if (records >= 2 || (_oneSleep && IsWaitOfReplay(_look.StartupWaitsFor)) || isEnough())
                 {
                     return true;
                 }

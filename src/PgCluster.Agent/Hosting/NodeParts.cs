@@ -124,6 +124,7 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         ReplicationUser = config.Postgres.ReplicationUser,
         Proof = ServerProof.Of(config.Postgres),
         ConnectTimeout = config.Postgres.ConnectTimeout,
+        KeepWalLimit = config.Rejoin.KeepWalLimit,
         UpstreamElsewhere = config.Manager == ClusterManager.Pacemaker,
     };
 }

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Archive;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.Rejoin;
 using PgCluster.Engine.Switchover;
@@ -8,7 +9,7 @@ namespace PgCluster.Engine.Nodes;
 /// The PostgreSQL of this very machine: what an agent can see of it and do to it. Errors are <see cref="PgClusterException"/> with
 /// <see cref="Reason.PostgresUnavailable"/> or, when the token ended first, <see cref="OperationCanceledException"/>.
 /// </summary>
-internal interface IPostgresServer : IReplicationSlots, IServerInspection, IAsyncDisposable
+internal interface IPostgresServer : IReplicationSlots, IServerInspection, IWalArchive, IAsyncDisposable
 {
     /// <summary>Looks at process, data directory and, when it answers, the server itself. Never throws for a server that is down.</summary>
     Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken);
@@ -31,17 +32,22 @@ internal interface IPostgresServer : IReplicationSlots, IServerInspection, IAsyn
     /// <summary>Stops the server and returns when its process is gone, or as <paramref name="mode"/> says. Success when it does not run.</summary>
     Task<PostgresShutdown> StopAsync(ShutdownMode mode, CancellationToken cancellationToken);
 
+    /// <summary>A value that changes while the checkpointer writes, also during a shutdown; null when no checkpointer runs.</summary>
+    string? ReadCheckpointProgress();
+
     /// <summary>CHECKPOINT.</summary>
     Task CheckpointAsync(CancellationToken cancellationToken);
 
     /// <summary>
     /// Promotes a standby and returns when it accepts writes, with the new timeline. Success when it is a primary already. Sessions that keep it from replaying what it has received are ended.
+    /// WAL that the former primary has not archived is queued for the archiver. A standby whose restore_command hangs is restarted first.
     /// </summary>
     Task<int> PromoteAsync(CancellationToken cancellationToken);
 
     /// <summary>
     /// Makes this server a standby of <paramref name="upstream"/>: writes primary_conninfo and standby.signal, reloads a standby that runs, starts
-    /// one that does not. A server that runs as a primary is refused: stop it first.
+    /// one that does not. A server that runs as a primary is refused: stop it first. The reload is read back. A standby that ignores it, or
+    /// whose restore_command hangs, is restarted unless it streams.
     /// </summary>
     Task FollowAsync(UpstreamAddress upstream, CancellationToken cancellationToken);
 
@@ -76,6 +82,7 @@ internal interface IPostgresServer : IReplicationSlots, IServerInspection, IAsyn
     /// <summary>
     /// Takes a running standby off its upstream and returns when it is certain that it receives, and so acknowledges, nothing more: primary_conninfo is
     /// emptied, what stood there is kept for <see cref="FollowAsync"/>, which alone brings it back. Success when it is detached already.
+    /// A standby that ignores the reload is restarted; where that is impossible, the error names the file and line.
     /// </summary>
     /// <param name="replayBudget">How long to wait for the replay of what was received; not reaching its end is no error.</param>
     /// <param name="cancellationToken">Ends the wait for the detachment; the standby may or may not be detached then.</param>
@@ -87,7 +94,7 @@ internal interface IPostgresServer : IReplicationSlots, IServerInspection, IAsyn
     /// </summary>
     Task KillAsync(CancellationToken cancellationToken);
 
-    /// <summary>Writes settings to postgresql.auto.conf, which wins over postgresql.conf, and has the server read them.</summary>
+    /// <summary>Writes settings to postgresql.auto.conf, which wins over postgresql.conf, and reads them back after a reload.</summary>
     Task SetAsync(IReadOnlyDictionary<string, string> settings, CancellationToken cancellationToken);
 
     /// <summary>
@@ -104,7 +111,7 @@ internal interface IPostgresServer : IReplicationSlots, IServerInspection, IAsyn
     /// <paramref name="upstream"/>, a primary; does not start it. Safe to repeat after a crash: until it has come to its end the directory cannot be started.
     /// </summary>
     /// <param name="upstream">The primary to copy from and to follow.</param>
-    /// <param name="keepCopy">Keep the WAL that is discarded, and pg_control, in DATADIR.diverged-TIME.</param>
+    /// <param name="keepCopy">Keep the WAL that is discarded, and pg_control, in DATADIR.diverged-TIME. Otherwise rejoin.keep_wal_limit applies.</param>
     /// <param name="cancellationToken">Ends it; it can be repeated.</param>
     /// <exception cref="PgClusterException">With pg_rewind's last lines when it cannot: clone then.</exception>
     Task<RejoinResult> RewindAsync(UpstreamAddress upstream, bool keepCopy, CancellationToken cancellationToken);
@@ -114,7 +121,7 @@ internal interface IPostgresServer : IReplicationSlots, IServerInspection, IAsyn
     /// take the data directory's place when it is complete, starts it, and removes the old one when it streams. Safe to repeat after a crash.
     /// </summary>
     /// <param name="upstream">The server to copy and to follow.</param>
-    /// <param name="keepOld">Keep the old data directory as DATADIR.before-TIME.</param>
+    /// <param name="keepOld">Keep the old data directory as DATADIR.before-TIME. Otherwise its WAL is kept, within rejoin.keep_wal_limit.</param>
     /// <param name="start">What has it started, where somebody else is its parent; null for this object.</param>
     /// <param name="cancellationToken">Ends it; it can be repeated.</param>
     Task<RejoinResult> CloneAsync(UpstreamAddress upstream, bool keepOld, Func<CancellationToken, Task>? start, CancellationToken cancellationToken);

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Archive;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Membership;
@@ -59,11 +60,11 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             throw new PgClusterException(Reason.NoEligibleCandidate, $"{target} does not stream from {Name} any more") { Target = target };
         }
 
+        var successor = status.Archive is null ? null : await _node.ReportOfAsync(target, cancellationToken).ConfigureAwait(false);
+        var mode = ArchiveRule.StopFor(status, successor?.Postgres, status.Standbys.All(s => _node.Config.Nodes.Any(n => n.Name == s.Name)));
         NodeLog.Stopping(_node.Logger, operation.Id, target, expiry.TotalSeconds);
         ArmReturnTimer(operation.Id, status.PostmasterPid, expiry);
 
-        // A node can get the rest from the next primary. Any other reader of the WAL may have nobody else to ask.
-        var mode = status.Standbys.All(s => _node.Config.Nodes.Any(n => n.Name == s.Name)) ? ShutdownMode.UntilCheckpoint : ShutdownMode.Fast;
         var shutdown = await _node.Server.StopAsync(mode, cancellationToken).ConfigureAwait(false);
 
         // The leadership stays with this node until the target takes it over: nobody else is to be elected meanwhile.
@@ -303,13 +304,28 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         }
     }
 
-    /// <summary>An archiver or a standby that hangs must not keep clients waiting: what a shutdown at once leaves undone, the start makes up for.</summary>
+    /// <summary>
+    /// A standby that hangs must not keep clients waiting, so a shutdown without progress becomes an immediate one. A slow shutdown checkpoint
+    /// does not: crash recovery would take longer.
+    /// </summary>
     private async Task StopForRestartAsync(TimeSpan patience)
     {
-        using var budget = new CancellationTokenSource(patience, _node.Time);
+        using var stalled = new CancellationTokenSource();
+        var progress = _node.Server.ReadCheckpointProgress();
+        var stop = _node.Server.StopAsync(ShutdownMode.Fast, stalled.Token);
+        while (await Task.WhenAny(stop, Task.Delay(patience, _node.Time, stalled.Token)).ConfigureAwait(false) != stop)
+        {
+            (var before, progress) = (progress, _node.Server.ReadCheckpointProgress());
+            if (progress is null || progress == before)
+            {
+                break;
+            }
+        }
+
+        await stalled.CancelAsync().ConfigureAwait(false);
         try
         {
-            await _node.Server.StopAsync(ShutdownMode.Fast, budget.Token).ConfigureAwait(false);
+            await stop.ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {

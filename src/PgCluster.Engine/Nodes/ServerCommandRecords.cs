@@ -3,14 +3,17 @@ namespace PgCluster.Engine.Nodes;
 /// <summary>How to stop a server: pg_ctl's modes without smart, which waits for clients for ever.</summary>
 internal enum ShutdownMode
 {
-    /// <summary>Ends sessions, writes the shutdown checkpoint, waits until standbys have it.</summary>
+    /// <summary>Ends sessions, writes the shutdown checkpoint, waits until standbys have it. It does not wait for the archiver.</summary>
     Fast = 0,
 
     /// <summary>Ends at once; the next start recovers.</summary>
     Immediate,
 
-    /// <summary>As <see cref="Fast"/> for a primary, but the call returns once the shutdown checkpoint is written and all before it is archived. The postmaster may still be sending WAL then.</summary>
+    /// <summary>As <see cref="Fast"/> for a primary, but the call returns once the shutdown checkpoint is written. The postmaster may still be sending WAL then.</summary>
     UntilCheckpoint,
+
+    /// <summary>As <see cref="Fast"/>, but waits for the archiver too.</summary>
+    UntilArchived,
 }
 
 /// <summary>Where a standby streams from.</summary>

@@ -13,6 +13,9 @@ internal sealed record ClusterScope(IClusterStore Store, IClusterPeers Peers, Cl
 internal abstract class ClusterOperation(ClusterScope cluster, string why, string actor)
     : Operation(cluster.Time, cluster.Config.Failover.UndoTimeout, why, actor)
 {
+    /// <summary>A checkpoint writes up to all of shared_buffers, which takes minutes on a slow disk.</summary>
+    protected static readonly TimeSpan CheckpointTimeout = TimeSpan.FromMinutes(30);
+
     private IStoreLock? _lock;
     private OperationToken? _token;
 
@@ -48,7 +51,7 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
         Step("lock", text, null, Options.LockTimeout, LockAsync, ("give the lock back, at the end in any case", null), atEnd: UnlockAsync);
 
     protected void CheckpointStep(string primary) =>
-        Step("checkpoint", $"checkpoint {primary}, so that the one at shutdown is small", [primary], Options.MigrateTimeout, Guarded(async ct =>
+        Step("checkpoint", $"checkpoint {primary}, so that the one at shutdown is small", [primary], CheckpointTimeout, Guarded(async ct =>
         {
             await Peers.Node(primary).CheckpointAsync(Token, ct).ConfigureAwait(false);
             return "";

@@ -29,7 +29,7 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
     private string PauseId => PromotionPause.LeaseOf(_leader?.Term ?? throw new InvalidOperationException("the recheck comes first"));
 
     // The agent keeps its own budgets; this one only has to be longer than they are.
-    private TimeSpan ToRestart => Options.MigrateTimeout + Options.RestartTimeout + Options.FollowTimeout;
+    private TimeSpan ToRestart => CheckpointTimeout + Options.RestartTimeout + Options.FollowTimeout;
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
         Decide(await Observer.ObserveForRestartAsync(cancellationToken).ConfigureAwait(false));

@@ -525,7 +525,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var status = await primary.ProbeAsync(Token);
         Assert.Equal(
             [new ReplicationSlot("feed", true, false, false), new ReplicationSlot("keep", false, false, false)],
-            status.Slots.Select(slot => slot with { RestartLsn = null }));
+            status.Slots.Select(slot => slot with { RestartLsn = null, XminAge = null }));
         Assert.Equal((true, false, -1), (status.Slots[0].RestartLsn is not null, status.Slots[1].RestartLsn is not null, status.SlotWalKeepMegabytes));
 
         var standby = _lab.Open(await _lab.CreateBackupAsync("pg02", options));

@@ -1,0 +1,171 @@
+using System.Globalization;
+using Npgsql;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Archive;
+using PgCluster.Engine.Nodes;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <content>The WAL that a former primary did not archive.</content>
+internal sealed partial class LocalPostgresServer
+{
+    private readonly RefusalTracker _refusals = new();
+    private Archiving? _archiving;
+
+    public void RecordArchivePosition(Lsn position)
+    {
+        // Not during a promotion, which queues files by the recorded position.
+        if (_archiving is { Queue: { } queue } archiving && Volatile.Read(ref _roleChanges) == 0)
+        {
+            queue.Record(position, isIdle: !archiving.Always && File.Exists(InData(StandbySignal)));
+        }
+    }
+
+    public async Task WatchInheritedWalAsync(CancellationToken cancellationToken)
+    {
+        const string Sql = """
+            SELECT concat_ws(' ', archived_count, failed_count, coalesce(last_failed_wal, ''),
+              coalesce((SELECT min(pid) FROM pg_stat_activity WHERE backend_type = 'archiver'), 0))
+            FROM pg_stat_archiver WHERE NOT pg_is_in_recovery()
+            """;
+        if (_archiving?.Queue is not { } queue)
+        {
+            return;
+        }
+
+        if (queue.Inherited() is not { Count: > 0 } files)
+        {
+            queue.ForgetInherited();
+            _refusals.Clear();
+            return;
+        }
+
+        if ((await RunSqlAsync(Sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false))?.Split(' ') is not [_, _, _, _] row)
+        {
+            return;
+        }
+
+        var counters = new ArchiverCounters(Number(row[0]), Number(row[1]), row[2]);
+        var actions = files.Select(file => (File: file, Action: _refusals.Next(file, queue.IsQueued(file), counters))).ToList();
+        foreach (var (file, action) in actions)
+        {
+            switch (action)
+            {
+                case RefusalAction.SetAside:
+                    queue.SetAside(file);
+                    break;
+                case RefusalAction.Queue:
+                    queue.Queue(file);
+                    break;
+                case RefusalAction.MarkArchived:
+                    await AcceptRefusalAsync(queue, file, cancellationToken).ConfigureAwait(false);
+                    break;
+            }
+        }
+
+        if (actions.Exists(one => one.Action != RefusalAction.None))
+        {
+            // After a failure the archiver sleeps for a minute.
+            ProcessIdentity.Find((int)Number(row[3]))?.Signal(UnixSignal.User1);
+        }
+
+        if (actions.Exists(one => one.Action == RefusalAction.SetAside) && ArchiveQueue.Waiting(_options.DataDirectory).Count == 0)
+        {
+            await CompleteSegmentAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
+    }
+
+    /// <summary>Gives an idle archiver a new file, which shows whether the archive works.</summary>
+    private async Task CompleteSegmentAsync(CancellationToken cancellationToken)
+    {
+        // A switch does nothing in an empty segment.
+        const string Sql = "SELECT pg_create_restore_point('pgcluster')::text || pg_switch_wal()::text";
+        try
+        {
+            await RunSqlAsync(Sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
+        }
+        catch (PgClusterException e) when (e.InnerException is PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege })
+        {
+            // The next segment that the workload completes shows it too.
+        }
+    }
+
+    /// <summary>The archive's copy may be cut short by the crash of the former primary: restore_command, if there is one, verifies it.</summary>
+    private async Task AcceptRefusalAsync(ArchiveQueue queue, string file, CancellationToken cancellationToken)
+    {
+        var command = await Tools().ReadSettingAsync("restore_command", ConfigArguments, cancellationToken).ConfigureAwait(false);
+        if (command is "" or SuspendedRestoreCommand)
+        {
+            PostgresLog.RefusalAccepted(_logger, _options.NodeName, file);
+        }
+        else if (!await ArchivedCopy.MatchesAsync(_options.DataDirectory, file, command, Owner, _time, cancellationToken).ConfigureAwait(false))
+        {
+            var kept = Kept().Keep([InData(Path.Combine("pg_wal", file))], move: false);
+            PostgresLog.ArchiveGap(_logger, _options.NodeName, queue.RecordGap(
+                $"archive_command refuses {file}, and restore_command does not return an identical file{(kept is null ? "" : $"; a copy is in {kept}")}"));
+        }
+
+        queue.MarkArchived(file);
+    }
+
+    private async Task<PostgresStatus> WithArchiveAsync(PostgresStatus status, ProcessIdentity postmaster, CancellationToken cancellationToken)
+    {
+        if (await ReadArchivingAsync(postmaster, cancellationToken).ConfigureAwait(false) is not { Queue: { } queue } archiving)
+        {
+            return status;
+        }
+
+        return status with
+        {
+            Archive = queue.Read(archiving.Always, status.Role == NodeRole.Primary ? status.Lsn : null),
+
+            // pg_stat_archiver keeps the last failure of a file that no longer waits.
+            ArchiverFailing = status is { ArchiverFailing: true, ArchiveBacklog: > 0 },
+        };
+    }
+
+    /// <summary>Before the promotion: the first checkpoint after it may remove every segment that is marked as archived.</summary>
+    private async Task InheritUnarchivedWalAsync(ProcessIdentity postmaster, NpgsqlConnection connection, CancellationToken cancellationToken)
+    {
+        if (await ReadArchivingAsync(postmaster, cancellationToken).ConfigureAwait(false) is not { Always: false, Queue: { } queue })
+        {
+            return;
+        }
+
+        var standby = await StandbySnapshot.TakeAsync(connection, cancellationToken).ConfigureAwait(false);
+        var timeline = await StandbySnapshot.ReadTimelineAsync(connection, cancellationToken).ConfigureAwait(false);
+        try
+        {
+            var received = await FindEndOfWalAsync(connection, timeline, standby.Replayed, cancellationToken).ConfigureAwait(false);
+            var (queued, gap) = queue.Inherit(timeline, received ?? standby.Received);
+            PostgresLog.Inherited(_logger, _options.NodeName, queued);
+            if (gap is not null)
+            {
+                PostgresLog.ArchiveGap(_logger, _options.NodeName, gap);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
+        {
+            // Clients wait for the promotion.
+            PostgresLog.ArchiveGap(_logger, _options.NodeName, $"the unarchived WAL of the former primary could not be queued: {e.Message}");
+        }
+    }
+
+    /// <summary>Both settings change only with a restart.</summary>
+    private async Task<Archiving> ReadArchivingAsync(ProcessIdentity postmaster, CancellationToken cancellationToken)
+    {
+        const string Sql = "SELECT current_setting('archive_mode') || ' ' || pg_size_bytes(current_setting('wal_segment_size'))";
+        if (_archiving is { } known && known.Postmaster == postmaster)
+        {
+            return known;
+        }
+
+        var row = (await _sql.ScalarAsync(Sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false))!.Split(' ');
+        var queue = row[0] == "off" ? null : new ArchiveQueue(_options.DataDirectory, long.Parse(row[1], CultureInfo.InvariantCulture), Owner);
+        return _archiving = new Archiving(postmaster, row[0] == "always", queue);
+    }
+
+    private sealed record Archiving(ProcessIdentity Postmaster, bool Always, ArchiveQueue? Queue);
+}

@@ -1,0 +1,100 @@
+using Npgsql;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// Reads settings back after a reload. PostgreSQL ignores a whole reload when any configuration file has a syntax error or an unknown
+/// parameter, and only logs that.
+/// </summary>
+internal static class ReloadCheck
+{
+    private const string Mismatch = """
+        SELECT min(name) FROM unnest(string_to_array($1, E'\n'), string_to_array($2 || E'\n', E'\n')) AS wanted (name, value)
+        WHERE name IS NOT NULL AND current_setting(name, true) IS DISTINCT FROM value
+        """;
+
+    private const string Errors = """
+        SELECT string_agg(concat(sourcefile || ' line ' || sourceline || ': ', error, ' (' || name || ')'), '; ' ORDER BY seqno)
+        FROM pg_file_settings
+        WHERE error IS NOT NULL AND (NOT EXISTS (SELECT FROM pg_file_settings WHERE applied)
+          OR (lower(name) = $1 AND NOT EXISTS (SELECT FROM pg_settings WHERE lower(name) = $1 AND context = 'postmaster')))
+        """;
+
+    // The server shows a value in its own spelling: 1s for 1000ms. A setting that needs a restart is only read by a reload.
+    private const string Respelled = """
+        SELECT (context = 'postmaster' OR (vartype <> 'string' AND sourcefile LIKE '%/postgresql.auto.conf'))
+          AND pg_conf_load_time() > $2::timestamptz FROM pg_settings WHERE lower(name) = $1
+        """;
+
+    private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>Null when the session has all these values; otherwise which one it lacks, and why. Values may be secret and are not named.</summary>
+    /// <param name="reload">Writes the settings again and signals the server: an earlier reload may have been ignored.</param>
+    internal static async Task<string?> FindIgnoredAsync(
+        NpgsqlConnection connection, IReadOnlyDictionary<string, string> settings, Func<Task> reload, TimeProvider time,
+        CancellationToken cancellationToken)
+    {
+        var wanted = settings.ToDictionary(setting => setting.Key.ToLowerInvariant(), setting => setting.Value, StringComparer.Ordinal);
+        var (began, patience, loaded) = (time.GetTimestamp(), Patience, (string?)null);
+        while (await AskAsync(Mismatch, string.Join('\n', wanted.Keys), string.Join('\n', wanted.Values)).ConfigureAwait(false) is { } name)
+        {
+            if (time.GetElapsedTime(began) < patience)
+            {
+                await Task.Delay(Poll, time, cancellationToken).ConfigureAwait(false);
+            }
+            else if (await ReadErrorsAsync(name).ConfigureAwait(false) is { } errors)
+            {
+                return $"ignored the reload that sets {name}: {errors}. Correct the file";
+            }
+            else if (loaded is not null && await AskAsync(Respelled, name, loaded).ConfigureAwait(false) == "True")
+            {
+                wanted.Remove(name);
+            }
+            else if (time.GetElapsedTime(began) > Timeout)
+            {
+                var source = await AskAsync("SELECT source FROM pg_settings WHERE lower(name) = $1", name).ConfigureAwait(false);
+                return $"keeps its value of {name} (source: {source}) after a reload. The server log has the reason";
+            }
+            else
+            {
+                loaded ??= await AskAsync("SELECT pg_conf_load_time()::text").ConfigureAwait(false);
+                patience = time.GetElapsedTime(began) * 2;
+                await reload().ConfigureAwait(false);
+            }
+        }
+
+        return null;
+
+        async Task<string?> ReadErrorsAsync(string name)
+        {
+            try
+            {
+                return await AskAsync(Errors, name).ConfigureAwait(false);
+            }
+            catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
+            {
+                return null;
+            }
+        }
+
+        async Task<string?> AskAsync(string sql, params string[] parameters)
+        {
+            var command = new NpgsqlCommand(sql, connection);
+            await using (command.ConfigureAwait(false))
+            {
+                foreach (var parameter in parameters)
+                {
+                    command.Parameters.Add(new NpgsqlParameter<string> { TypedValue = parameter });
+                }
+
+                return await command.ExecuteScalarAsync(cancellationToken).ConfigureAwait(false) switch
+                {
+                    null or DBNull => null,
+                    var value => value.ToString(),
+                };
+            }
+        }
+    }
+}

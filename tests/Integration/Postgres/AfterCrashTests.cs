@@ -1,0 +1,107 @@
+using System.Globalization;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Nodes;
+
+namespace PgCluster.Tests.Integration.Postgres;
+
+/// <summary>What a node clears up, and what it keeps, when it comes back after a crash.</summary>
+public sealed class AfterCrashTests : IAsyncDisposable
+{
+    private const long Segment = 16 << 20;
+
+    private readonly StreamingLab _lab = new();
+
+    private static CancellationToken Token => StreamingLab.Token;
+
+    private string Data => _lab.Options("pg01").DataDirectory;
+
+    public ValueTask DisposeAsync() => _lab.DisposeAsync();
+
+    [Fact]
+    public async Task Lock_files_that_a_power_cut_has_left_do_not_prevent_a_start()
+    {
+        await _lab.StartAsync($"unix_socket_directories = '{_lab.Root}'", "pg01");
+        var socketLock = Path.Combine(_lab.Root, string.Create(CultureInfo.InvariantCulture, $".s.PGSQL.{_lab.Options("pg01").Port}.lock"));
+        using var other = await DetachedProcess.StartAsync(
+            new ProgramCommand("/bin/sleep", ["600"]) { Account = PostgresLab.Account, WorkingDirectory = "/" }, Path.Combine(_lab.Root, "sleep.log"), Token);
+        try
+        {
+            foreach (var text in new[] { "", new string('\0', 90), string.Create(CultureInfo.InvariantCulture, $"{other.Id}\n{Data}\n") })
+            {
+                await _lab["pg01"].StopAsync(ShutdownMode.Fast, Token);
+                Write(Path.Combine(Data, "postmaster.pid"), text);
+                Write(socketLock, text);
+                await _lab["pg01"].StartAsync(Token);
+            }
+
+            await _lab["pg01"].StopAsync(ShutdownMode.Fast, Token);
+            Write(socketLock, string.Create(CultureInfo.InvariantCulture, $"{other.Id}\n/another/server\n"));
+            await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].StartAsync(Token));
+            Assert.True(File.Exists(socketLock));
+        }
+        finally
+        {
+            other.Kill();
+        }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true, Traits = ["Run", "all"])]
+    public async Task A_rejoin_keeps_the_discarded_WAL_within_the_limit_and_the_connection_options(bool clone)
+    {
+        await _lab.StartAsync("", "pg01", "pg02");
+        await File.AppendAllTextAsync(Path.Combine(Data, "postgresql.conf"), "primary_conninfo = 'host=old sslmode=disable keepalives_idle=7'\n", Token);
+        var fork = await _lab.DivergeAsync();
+        await _lab.QueryAsync("pg01", "SELECT pg_switch_wal(); INSERT INTO t VALUES (1); SELECT pg_switch_wal(); INSERT INTO t VALUES (2)");
+        await _lab["pg01"].KillAsync(Token);
+        var atFork = WalSegment.Name(1, fork.Value / Segment, Segment);
+        var content = await File.ReadAllBytesAsync(Path.Combine(Data, "pg_wal", atFork), Token);
+        var (older, byKeepCopy) = (Earlier(".discarded-wal-20200101T000000.000Z"), Earlier(".diverged-20200101T000000Z"));
+
+        var server = _lab.Reopen("pg01", options => options with { KeepWalLimit = 2 * Segment });
+        var result = clone ? await server.CloneAsync(_lab.Address("pg02"), false, null, Token) : await server.RewindAsync(_lab.Address("pg02"), false, Token);
+        await server.FollowAsync(_lab.Address("pg02"), Token);
+        await _lab.CatchesUpAsync("pg01", "pg02", StreamingLab.Content);
+
+        Assert.Equal(
+            [atFork, WalSegment.Name(1, (fork.Value / Segment) + 1, Segment)],
+            Directory.GetFiles(result.KeptDirectory!).Select(Path.GetFileName).Order(StringComparer.Ordinal));
+        var kept = await File.ReadAllBytesAsync(Path.Combine(result.KeptDirectory!, atFork), Token);
+        var at = (int)(fork.Value % Segment);
+        Assert.True(content.AsSpan(at, 4096).SequenceEqual(kept.AsSpan(at, 4096)));
+        Assert.Equal((false, true), (Directory.Exists(older), Directory.Exists(byKeepCopy)));
+        Assert.Contains("keepalives_idle=7", await _lab.QueryAsync("pg01", "SHOW primary_conninfo"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_base_backup_whose_server_dies_before_it_streams_is_an_error()
+    {
+        await _lab.StartAsync("", "pg01", "pg02");
+        await _lab["pg02"].KillAsync(Token);
+        var server = _lab.Reopen("pg02", options => options with { KeepWalLimit = 1L << 30 });
+
+        var clone = server.CloneAsync(_lab.Address("pg01"), false, async ct =>
+        {
+            await server.StartAsync(ct);
+            await server.KillAsync(ct);
+        }, Token);
+        var error = await Assert.ThrowsAsync<PgClusterException>(() => clone.WaitAsync(Fixtures.Poll.Budget, Token));
+        Assert.Contains("ended before", error.Message, StringComparison.Ordinal);
+
+        // The upstream has all the WAL of a standby that was only behind.
+        Assert.Empty(Directory.GetDirectories(_lab.Root, "*.discarded-wal-*"));
+    }
+
+    private static void Write(string path, string text) =>
+        DurableFile.Write(path, text, UnixFileMode.UserRead | UnixFileMode.UserWrite, PostgresLab.Account);
+
+    private string Earlier(string suffix)
+    {
+        PrivateDirectory.Create(Data + suffix, PostgresLab.Account);
+        Write(Path.Combine(Data + suffix, "segment"), "of an earlier rewind");
+        return Data + suffix;
+    }
+}

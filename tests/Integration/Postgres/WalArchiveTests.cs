@@ -1,0 +1,174 @@
+using PgCluster.Adapters.Postgres;
+using PgCluster.Engine.Archive;
+using PgCluster.Engine.Nodes;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Postgres;
+
+public sealed class WalArchiveTests : IAsyncDisposable
+{
+    private readonly StreamingLab _lab = new();
+
+    private static CancellationToken Token => StreamingLab.Token;
+
+    private TestArchive Archive => field ??= new TestArchive(_lab.Root);
+
+    public async ValueTask DisposeAsync()
+    {
+        Archive.Release();
+        await _lab.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task A_promoted_standby_archives_what_its_primary_did_not()
+    {
+        await StartAsync("on");
+        Archive.Fail();
+        string[] missing = [await SwitchAsync("pg01"), await SwitchAsync("pg01")];
+        await LearnAsync();
+
+        await FailOverAsync();
+        await UntilArchivedAsync();
+        Assert.Empty(missing.Except(Archive.Files));
+        Assert.Null((await _lab["pg02"].ProbeAsync(Token)).Archive!.Gap);
+    }
+
+    [Theory]
+    [Trait("Run", "all")]
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public async Task A_file_that_the_archive_refuses_does_not_block_the_archiver(bool hasRestoreCommand, bool isCutShort)
+    {
+        await StartAsync("on");
+        await LearnAsync();
+        var twice = await SwitchAsync("pg01");
+        await Poll.UntilAsync("the former primary has archived it", async () =>
+            await _lab.QueryAsync("pg01", "SELECT last_archived_wal FROM pg_stat_archiver") == twice);
+        Archive.Fail();
+        var missing = await SwitchAsync("pg01");
+        if (hasRestoreCommand)
+        {
+            await _lab["pg02"].SetAsync(new Dictionary<string, string> { ["restore_command"] = Archive.RestoreCommand }, Token);
+        }
+
+        await FailOverAsync();
+        if (isCutShort)
+        {
+            await File.WriteAllTextAsync(Path.Combine(Archive.Directory, twice), "half", Token);
+        }
+
+        await _lab["pg02"].ResumeRestoreCommandAsync(TimeSpan.Zero, Token);
+        await UntilArchivedAsync();
+        Assert.Contains(missing, Archive.Files);
+        var status = await _lab["pg02"].ProbeAsync(Token);
+        Assert.Equal((false, isCutShort), (status.ArchiverFailing, status.Archive!.Gap?.Contains(twice, StringComparison.Ordinal) == true));
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task An_archive_that_is_down_after_the_promotion_is_not_taken_for_one_that_refuses()
+    {
+        await StartAsync("on");
+        Archive.Fail();
+        string[] missing = [await SwitchAsync("pg01"), await SwitchAsync("pg01")];
+        await LearnAsync();
+        await _lab.CatchesUpAsync("pg02", "pg01", "SELECT 1");
+        await _lab["pg01"].KillAsync(Token);
+        await _lab["pg02"].PromoteAsync(Token);
+        await _lab["pg02"].ProbeAsync(Token);
+        await Poll.UntilAsync("the archiver has failed repeatedly", async () =>
+        {
+            await _lab["pg02"].WatchInheritedWalAsync(Token);
+            await SwitchAsync("pg02");
+            await Task.Delay(500, Token);
+            return await _lab.QueryAsync("pg02", "SELECT failed_count > 4 FROM pg_stat_archiver") == "True";
+        });
+
+        Archive.Release();
+        await SwitchAsync("pg02");
+        await UntilArchivedAsync();
+        Assert.Empty(missing.Except(Archive.Files));
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task WAL_that_the_new_primary_lacks_is_reported_as_a_gap()
+    {
+        await StartAsync("on");
+        Archive.Fail();
+        var lost = await SwitchAsync("pg01");
+        await SwitchAsync("pg01");
+        await LearnAsync();
+        await _lab.CatchesUpAsync("pg02", "pg01", "SELECT 1");
+        File.Delete(Path.Combine(_lab.Options("pg02").DataDirectory, "pg_wal", lost));
+        Assert.False(ArchiveRule.CanTakeOver(await _lab["pg02"].ProbeAsync(Token), await _lab["pg01"].ProbeAsync(Token)));
+
+        await FailOverAsync();
+        Assert.Contains($"{lost} to {lost}", (await _lab["pg02"].ProbeAsync(Token)).Archive!.Gap, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task With_archive_mode_always_a_standby_keeps_its_own_queue()
+    {
+        await StartAsync("always");
+        Archive.Fail();
+        var missing = await SwitchAsync("pg01");
+        await SwitchAsync("pg01");
+        await _lab.CatchesUpAsync("pg02", "pg01", "SELECT 1");
+        _lab["pg02"].RecordArchivePosition(Lsn.Parse("FF/0"));
+
+        await FailOverAsync();
+        await UntilArchivedAsync();
+        Assert.Contains(missing, Archive.Files);
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_shutdown_is_clean_while_archive_command_hangs_and_the_next_start_continues()
+    {
+        await StartAsync("on");
+        Archive.Hang();
+        var running = await SwitchAsync("pg01");
+        await Poll.UntilAsync("archive_command runs", async () =>
+            await _lab.QueryAsync("pg01", "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'ArchiveCommand'") == "1");
+        await _lab.QueryAsync("pg01", "CREATE TABLE last_segment ()");
+        await _lab["pg01"].ProbeAsync(Token);
+
+        Assert.True((await _lab["pg01"].StopAsync(ShutdownMode.Fast, Token).WaitAsync(Poll.Budget, Token)).Clean);
+        var waiting = ArchiveQueue.Waiting(_lab.Options("pg01").DataDirectory);
+        Archive.Release();
+        await Poll.UntilAsync("the command has outlived its archiver", () => Archive.Files.Contains(running));
+        await _lab["pg01"].StartAsync(Token);
+        await UntilArchivedAsync("pg01");
+        Assert.Equal(2, waiting.Intersect(Archive.Files).Count());
+    }
+
+    private Task StartAsync(string mode) => _lab.StartAsync($"archive_mode = {mode}\narchive_command = '{Archive.Command}'", "pg01", "pg02");
+
+    private Task<string> SwitchAsync(string node) => _lab.QueryAsync(node, TestArchive.SwitchSql)!;
+
+    private async Task LearnAsync() =>
+        _lab["pg02"].RecordArchivePosition(ArchiveRule.PositionFor(await _lab["pg02"].ProbeAsync(Token), await _lab["pg01"].ProbeAsync(Token))!.Value);
+
+    private async Task FailOverAsync()
+    {
+        await _lab.CatchesUpAsync("pg02", "pg01", "SELECT 1");
+        await _lab["pg01"].KillAsync(Token);
+        Archive.Release();
+        await _lab["pg02"].PromoteAsync(Token);
+    }
+
+    /// <summary>Does what the agent does, until the archive position has passed all that was written before.</summary>
+    private async Task UntilArchivedAsync(string node = "pg02")
+    {
+        var written = (await _lab[node].ProbeAsync(Token)).Lsn!.Value;
+        await Poll.UntilAsync("the archiver has caught up", async () =>
+        {
+            await _lab[node].WatchInheritedWalAsync(Token);
+            var status = await _lab[node].ProbeAsync(Token);
+            return status.ArchiveBacklog == 0 && status.Archive!.Position!.Value.BytesBehind(written) < status.Archive.SegmentBytes;
+        });
+    }
+}
