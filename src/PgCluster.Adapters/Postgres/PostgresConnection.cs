@@ -19,6 +19,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly Func<bool>? _isGone;
     private readonly NpgsqlDataSource _source;
+    private readonly Func<NpgsqlDataSource>? _withoutTls;
 
     internal PostgresConnection(
         LocalPostgresOptions options, TimeProvider time, ILogger logger, string applicationName = ApplicationName, string? passFile = null, Func<bool>? isGone = null, bool isElsewhere = false)
@@ -59,14 +60,12 @@ internal sealed class PostgresConnection : IAsyncDisposable
             options.Proof.Apply(ConnectionInfo.Empty, settings);
         }
 
-        var builder = new NpgsqlSlimDataSourceBuilder(settings.ConnectionString);
-        builder.EnableTransportSecurity();
-        builder.UsePasswordProvider(_ => Password(), (_, _) => ValueTask.FromResult(Password()));
-
-        // Text, numbers and booleans only: nothing to ask pg_type about on each new connection.
-        builder.ConfigureTypeLoading(types => types.EnableTypeLoading(false));
-        builder.UsePhysicalConnectionInitializer(_ => throw new NotSupportedException("connections are opened asynchronously"), OwnSession.CompleteAsync);
-        _source = builder.Build();
+        _source = Build(settings.ConnectionString, Password);
+        if (settings.SslMode == SslMode.Allow)
+        {
+            settings.SslMode = SslMode.Disable;
+            _withoutTls = () => Build(settings.ConnectionString, Password);
+        }
 
         // Never null: the driver would then read the file itself, and it throws at lines that libpq skips.
         string Password() => options.Password
@@ -85,7 +84,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
         using var deadline = new TimeLimit(_options.ConnectTimeout, _time, cancellationToken);
         try
         {
-            return await _source.OpenConnectionAsync(deadline.Token).ConfigureAwait(false);
+            return await OpenPooledAsync(deadline.Token).ConfigureAwait(false);
         }
         catch (NpgsqlException e) when (e.InnerException is NpgsqlException { InnerException: null } noPassword and not PostgresException)
         {
@@ -125,6 +124,41 @@ internal sealed class PostgresConnection : IAsyncDisposable
                 string text => text,
                 var value => Convert.ToString(value, CultureInfo.InvariantCulture),
             };
+        }
+    }
+
+    private static NpgsqlDataSource Build(string connectionString, Func<string> password)
+    {
+        var builder = new NpgsqlSlimDataSourceBuilder(connectionString);
+        builder.EnableTransportSecurity();
+        builder.UsePasswordProvider(_ => password(), (_, _) => ValueTask.FromResult(password()));
+
+        // Text, numbers and booleans only: nothing to ask pg_type about on each new connection.
+        builder.ConfigureTypeLoading(types => types.EnableTypeLoading(false));
+        builder.UsePhysicalConnectionInitializer(_ => throw new NotSupportedException("connections are opened asynchronously"), OwnSession.CompleteAsync);
+        return builder.Build();
+    }
+
+    /// <summary>
+    /// The driver repeats a refused login with TLS. If the server has no TLS, it reports only that, without a code, and the reason for the
+    /// refusal is lost: a wrong password, or a server in crash recovery. One more login without TLS gets that reason.
+    /// </summary>
+    private async Task<NpgsqlConnection> OpenPooledAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await _source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (NpgsqlException e) when (_withoutTls is not null && e.Message.StartsWith("SSL connection requested", StringComparison.Ordinal))
+        {
+            var plain = _withoutTls();
+            await using (plain.ConfigureAwait(false))
+            {
+                await (await plain.OpenConnectionAsync(cancellationToken).ConfigureAwait(false)).DisposeAsync().ConfigureAwait(false);
+            }
+
+            // The server has begun to accept logins meanwhile.
+            return await _source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -28,8 +28,12 @@ public sealed class PasswordFileLoginTests
         var server = lab.Reopen("pg01", o => o with { PassFile = file });
         var link = new UpstreamLink(lab.Options("pg01"), lab.Address("pg01"), server.BuildConnectionInfo(null, lab.Address("pg01")));
         Write(file, ShortLine);
-        Assert.True((await server.ProbeAsync(Token)).RefusesAgent);
+        var refused = await server.ProbeAsync(Token);
+        Assert.True(refused.RefusesAgent && refused.Evidence.Contains("No password was found", StringComparison.Ordinal), refused.Evidence);
         await Assert.ThrowsAsync<Npgsql.NpgsqlException>(() => link.ReadAsync(Token));
+
+        Write(file, "*:*:*:postgres:outdated\n");
+        Assert.Contains("28P01", (await server.ProbeAsync(Token)).Evidence, StringComparison.Ordinal);
 
         Write(file, ShortLine + "*:*:*:postgres:hush\n");
         Assert.Equal(NodeState.Running, (await server.ProbeAsync(Token)).State);
