@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Access;
+using PgCluster.Engine.Archive;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Nodes;
@@ -29,6 +30,7 @@ internal static class Checkup
         .. Store(facts.View.Store),
         .. Agents(facts.View),
         .. Primary(facts),
+        .. ArchiveChecks.Run(facts.View, facts.Config.Failover),
         .. Standbys(facts.View),
         .. DurabilityCheckup.Run(facts.View),
         .. Agreement(facts),

@@ -28,7 +28,7 @@ internal static class InspectionChecks
     public static IEnumerable<PreflightCheck> Configuration(IEnumerable<NodeObservation> nodes) =>
         Judge(Files, nodes, ConfigurationOf, names => $"the configuration files of {names} have no errors");
 
-    private static IEnumerable<PreflightCheck> Connections(ClusterView view, IEnumerable<NodeObservation> nodes, string? target)
+    private static List<PreflightCheck> Connections(ClusterView view, IEnumerable<NodeObservation> nodes, string? target)
     {
         var upstreams = view.Nodes.Where(n => n.AcceptsConnections && (target is null || n.Name == target)).ToArray();
         return Judge(
@@ -38,7 +38,7 @@ internal static class InspectionChecks
             names => $"{names} can open a replication connection to {target ?? "every other running node"}");
     }
 
-    private static IEnumerable<PreflightCheck> DiskSpace(IEnumerable<NodeObservation> nodes) =>
+    private static List<PreflightCheck> DiskSpace(IEnumerable<NodeObservation> nodes) =>
         Judge(Space, nodes, SpaceOf, names => $"the data and WAL file systems of {names} are at least {MinimumFreePercent}% free");
 
     /// <summary>The problems of each running node, or one passed check for all of them. Other checks report a server that is down.</summary>

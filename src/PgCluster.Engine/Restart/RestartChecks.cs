@@ -73,7 +73,7 @@ internal static class RestartChecks
     private static IEnumerable<PreflightCheck> PrimaryChecks(ClusterView view, FailoverConfig options)
     {
         var request = new FailoverRequest();
-        yield return ArchiveChecks.Archiver(view.Primary!, options);
+        yield return ArchiveChecks.BeforeRestart(view.Primary!, options);
         yield return FailoverChecks.PauseBlockers(view, request.BlockerPolicy, options);
         foreach (var pooler in FailoverChecks.PoolersInUse(view))
         {
