@@ -74,7 +74,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Standby {{ $labels.node }} of {{ $labels.cluster }} is more than a minute behind
-          description: Look for a slow disk, or a query that holds up its replay.
+          description: Look for a slow network link, a slow disk, or a query that holds up its replay.
 
       - alert: PgClusterArchiveBacklog
         expr: pgcluster_archive_backlog_segments > 16

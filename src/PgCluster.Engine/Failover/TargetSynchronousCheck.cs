@@ -1,5 +1,4 @@
 using System.Globalization;
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Synchronous;
 
 namespace PgCluster.Engine.Failover;

@@ -1,3 +1,4 @@
+using PgCluster.Engine.Archive;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.Rejoin;
 
@@ -64,7 +65,8 @@ internal sealed class NodeSlots
 
         if (leaderSlots is not null && server.Role == NodeRole.Standby && mayAdvance)
         {
-            yield return () => _node.Server.AdvanceSlotsAsync(leaderSlots, cancellationToken);
+            var targets = ArchiveRule.HoldBack(leaderSlots, server, config.Rejoin.SlotWalLimit);
+            yield return () => _node.Server.AdvanceSlotsAsync(targets, cancellationToken);
         }
 
         if (leaderSlots is not null && AdoptedSlots.MustMove(former, self, server, leaderSlots))

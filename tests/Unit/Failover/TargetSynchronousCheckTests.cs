@@ -1,4 +1,3 @@
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 
 namespace PgCluster.Tests.Unit.Failover;

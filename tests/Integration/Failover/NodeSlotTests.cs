@@ -3,7 +3,7 @@ using PgCluster.Tests.Integration.Fixtures;
 namespace PgCluster.Tests.Integration.Failover;
 
 [Trait("Run", "all")]
-public sealed class FeedbackSlotTests(SlotLab lab) : IClassFixture<SlotLab>
+public sealed class NodeSlotTests(SlotLab lab) : IClassFixture<SlotLab>
 {
     [Fact]
     public async Task VACUUM_removes_rows_after_a_failover_with_hot_standby_feedback()
@@ -25,5 +25,16 @@ public sealed class FeedbackSlotTests(SlotLab lab) : IClassFixture<SlotLab>
         await lab.UntilSqlAsync(
             "pg01", "SELECT string_agg(slot_name, ' ' ORDER BY slot_name) = 'pgcluster_pg02 pgcluster_pg03' FROM pg_replication_slots");
         Assert.Equal(CheckStatus.Passed, (await lab.Cluster.CheckAsync(ClusterLab.Token)).Single(c => c.Name == "SlotHorizon").Status);
+    }
+
+    [Fact]
+    public async Task A_standby_whose_slot_the_primary_lacks_moves_to_its_own()
+    {
+        await lab.WaitUntilSoundAsync();
+        await lab.SqlAsync("pg03", "ALTER SYSTEM SET primary_slot_name = 'left_behind'", "SELECT pg_reload_conf()");
+
+        // The file, because the running server still has its old value until it has processed the reload.
+        await lab.UntilSqlAsync("pg03", "SELECT bool_and(setting = 'pgcluster_pg03') FROM pg_file_settings WHERE name = 'primary_slot_name'");
+        await lab.WaitUntilSoundAsync();
     }
 }
