@@ -9,6 +9,12 @@ internal sealed record Fault(string Name, string What, Func<FaultScene, Task> Ru
     /// <summary>True when it separates the primary from its standbys but not from etcd, or the other way: etcd must not run beside them.</summary>
     public bool NeedsOwnEtcd { get; init; }
 
+    /// <summary>True when the cluster must archive its WAL.</summary>
+    public bool NeedsArchive { get; init; }
+
+    /// <summary>Checks an invariant of its own when the cluster has recovered; gets the name of the primary.</summary>
+    public Func<FaultScene, string, Task>? VerifyAsync { get; init; }
+
     /// <summary>True when it is done by SIGSTOP, whose length has an option of its own.</summary>
     public bool Freezes { get; init; }
 

@@ -9,7 +9,7 @@ internal static class FaultCatalogue
 {
     public static IReadOnlyList<Fault> All { get; } =
     [
-        new("planned", "planned failover", PlannedAsync),
+        new("planned", "planned failover", scene => scene.FailOverAsync()),
         new("postmaster-kill", "kill -9 of the primary's postmaster", scene =>
         {
             KillPostmaster(scene);
@@ -61,6 +61,10 @@ internal static class FaultCatalogue
             return Task.CompletedTask;
         }),
         new("client-kill", "kill -9 of the client in the middle of a planned failover", ClientKillAsync) { LongestGap = TimeSpan.FromSeconds(30) },
+        .. ServerFaults.All,
+        .. SequenceFaults.All,
+        .. SnapshotFaults.All,
+        .. ArchiveFaults.All,
     ];
 
     /// <summary>No fault of a cluster but a proof that this suite would see a second writer: a round of it has to break.</summary>
@@ -89,17 +93,6 @@ internal static class FaultCatalogue
     {
         unit.Signal(UnixSignal.Kill);
         scene.Done($"killed {unit.Name}");
-    }
-
-    private static async Task PlannedAsync(FaultScene scene)
-    {
-        var request = new FailoverRequest { Why = "fault suite", Actor = "fault suite" };
-        scene.Done("planned failover");
-        var report = await (await scene.Cluster.Client.PrepareAsync(request, scene.Token)).RunAsync(null, scene.Token);
-        if (report.Outcome != OperationOutcome.Succeeded)
-        {
-            throw new InvalidOperationException($"the failover {report.Outcome}: {report.Error}");
-        }
     }
 
     private static async Task StopAsync(FaultScene scene, string what, ProcessIdentity process)
@@ -164,11 +157,7 @@ internal static class FaultCatalogue
         await Task.WhenAll(nodes.Select(node => scene.Cluster.Host(node).PowerOffAsync(scene.Token)));
         scene.Done($"switched {string.Join(" and ", nodes)} off");
         await scene.HoldAsync();
-        foreach (var node in nodes)
-        {
-            await scene.Cluster.BootAsync(scene.Cluster.Host(node), scene.Token);
-            scene.Done($"switched {node} on");
-        }
+        await scene.BootAsync(nodes);
     }
 
     private static async Task FillAsync(FaultScene scene)

@@ -8,7 +8,7 @@ internal sealed record FaultOptions
     public const string Usage = """
         usage: [--fault NAME[,NAME]|all] [--rounds N] [--soak --minutes N] [--seed N] [--hold SECONDS] [--freeze SECONDS] [--deadline SECONDS]
                [--writers N] [--pace MS] [--etcd auto|shared|own] [--restart-delay SECONDS] [--disk MB] [--agent PATH]
-               [--set OPTION=VALUE]... [--json] [--markdown FILE] [--keep DIRECTORY] [--list]
+               [--synchronous MODE[,MODE]|all] [--local-writers N] [--set OPTION=VALUE]... [--json] [--markdown FILE] [--keep DIRECTORY] [--list]
 
           --fault          which faults; --list names them                                    (all)
           --rounds         how often each                                                     (1)
@@ -18,6 +18,8 @@ internal sealed record FaultOptions
           --freeze         seconds what is stopped by SIGSTOP stays so                        (60)
           --deadline       seconds until the cluster has to be sound after it is healed       (120)
           --writers        clients that commit all the time, through the application's pooler (16)
+          --local-writers  more of them, through the pooler on the primary's own host         (4)
+          --synchronous    repeats the run in each mode: manual, availability, protection     (manual)
           --pace           milliseconds each of them rests between two commits                (4)
           --etcd           etcd on the database hosts, on three of its own, or as a fault needs it  (auto)
           --restart-delay  seconds until a host starts a program again that ended             (1)
@@ -28,6 +30,11 @@ internal sealed record FaultOptions
           --keep           where the logs of failed rounds are kept                           (fault-logs)
         """;
 
+    private const string ModeOption = "synchronous.mode";
+
+    // Not performance: it is asynchronous, and the invariants do not apply to it.
+    private static readonly string[] AllModes = ["manual", "availability", "protection"];
+
     public IReadOnlyList<string> Faults { get; init; } = ["all"];
     public int Rounds { get; init; } = 1;
     public bool Soak { get; init; }
@@ -37,6 +44,8 @@ internal sealed record FaultOptions
     public TimeSpan Freeze { get; init; } = TimeSpan.FromSeconds(60);
     public TimeSpan Deadline { get; init; } = TimeSpan.FromSeconds(120);
     public int Writers { get; init; } = 16;
+    public int LocalWriters { get; init; } = 4;
+    public IReadOnlyList<string> Modes { get; init; } = [];
     public TimeSpan Pace { get; init; } = TimeSpan.FromMilliseconds(4);
     public EtcdLayout Etcd { get; init; } = EtcdLayout.Auto;
     public double RestartDelay { get; init; } = 1;
@@ -50,6 +59,13 @@ internal sealed record FaultOptions
 
     /// <summary>What of it is the cluster's.</summary>
     public HostedClusterOptions Cluster => new() { Agent = Agent, RestartDelay = RestartDelay, DiskMegabytes = DiskMegabytes, Settings = Settings };
+
+    /// <summary>synchronous.mode of the cluster.</summary>
+    public string Mode => Settings.GetValueOrDefault(ModeOption, AllModes[0]);
+
+    /// <summary>The options of each run: one for each of <see cref="Modes"/>.</summary>
+    public IEnumerable<FaultOptions> Runs =>
+        Modes.DefaultIfEmpty(Mode).Select(mode => this with { Settings = With(Settings, $"{ModeOption}={mode}") });
 
     /// <summary>Reads the arguments.</summary>
     /// <exception cref="FormatException">They cannot be used; the message says why.</exception>
@@ -72,6 +88,8 @@ internal sealed record FaultOptions
                 "--hold" => options with { Hold = TimeSpan.FromSeconds(left.Number(1)) },
                 "--deadline" => options with { Deadline = TimeSpan.FromSeconds(left.Number(1)) },
                 "--writers" => options with { Writers = (int)left.Number(1) },
+                "--local-writers" => options with { LocalWriters = (int)left.Number(0) },
+                "--synchronous" => options with { Modes = ModesOf(left.Value()) },
                 "--pace" => options with { Pace = TimeSpan.FromMilliseconds(left.Number(0)) },
                 "--etcd" => options with { Etcd = Enum.TryParse<EtcdLayout>(left.Value(), ignoreCase: true, out var layout) ? layout : throw new FormatException("--etcd is auto, shared or own") },
                 "--restart-delay" => options with { RestartDelay = left.Number(0) },
@@ -86,6 +104,11 @@ internal sealed record FaultOptions
 
         return options with { Keep = Path.GetFullPath(options.Keep) };
     }
+
+    private static string[] ModesOf(string text) =>
+        text == "all" ? AllModes
+        : text.Split(',') is var modes && modes.All(AllModes.Contains) ? modes
+        : throw new FormatException($"--synchronous takes all, or some of {string.Join(", ", AllModes)}");
 
     private static Dictionary<string, string> With(IReadOnlyDictionary<string, string> settings, string setting) =>
         setting.Split('=', 2) is [var option, var value]

@@ -7,14 +7,14 @@ namespace PgCluster.Bench.Faults;
 internal static class FaultReport
 {
     private static readonly string[] Head =
-        ["fault", "rounds", "held", "lost", "writers at once", "gap s, median", "gap s, most", "client errors", "longest commit s", "sound after s"];
+        ["fault", "mode", "rounds", "held", "lost", "writers at once", "gap s, median", "gap s, most", "client errors", "longest commit s", "sound after s"];
 
     public static void Show(IReadOnlyList<RoundResult> results)
     {
         BenchOutput.Table(Head, Rows(results).Select(row => (IReadOnlyList<object>)[row.Fault.Name, .. row.Cells]));
         foreach (var failed in results.Where(result => result.Broken.Count > 0))
         {
-            Console.Out.WriteLine($"{failed.Fault} {failed.Round}: {string.Join("; ", failed.Broken)}\n  logs: {failed.Logs}");
+            Console.Out.WriteLine($"{failed.Fault} {failed.Round} ({failed.Mode}): {string.Join("; ", failed.Broken)}\n  logs: {failed.Logs}");
         }
     }
 
@@ -24,6 +24,7 @@ internal static class FaultReport
         machine = BenchOutput.Machine(),
         seed = options.Seed,
         writers = options.Writers,
+        local_writers = options.LocalWriters,
         pace_ms = options.Pace.TotalMilliseconds,
         settings = options.Settings,
         broken = results.Count(result => result.Broken.Count > 0),
@@ -33,7 +34,7 @@ internal static class FaultReport
     private static string Markdown(FaultOptions options, IReadOnlyList<RoundResult> results)
     {
         var text = new StringBuilder();
-        text.Append(CultureInfo.InvariantCulture, $"{options.Writers} writers, each resting {options.Pace.TotalMilliseconds:0} ms between commits; seed {options.Seed}");
+        text.Append(CultureInfo.InvariantCulture, $"{options.Writers} writers and {options.LocalWriters} on the primary's own pooler, each resting {options.Pace.TotalMilliseconds:0} ms between commits; seed {options.Seed}");
         text.Append(options.Settings.Count == 0 ? "" : "; " + string.Join(", ", options.Settings.Select(setting => $"{setting.Key} = {setting.Value}")));
         text.Append(CultureInfo.InvariantCulture, $"; {TimeProvider.System.GetUtcNow():yyyy-MM-dd}, {Environment.ProcessorCount} cores.\n\n");
         text.Append("| ").AppendJoin(" | ", Head).Append(" |\n|").Append(string.Concat(Head.Select((_, i) => i == 0 ? "---|" : "---:|"))).Append('\n');
@@ -44,7 +45,7 @@ internal static class FaultReport
 
         foreach (var failed in results.Where(result => result.Broken.Count > 0))
         {
-            text.Append("\n- `").Append(failed.Fault).Append("`, round ").Append(failed.Round).Append(": ").AppendJoin("; ", failed.Broken);
+            text.Append("\n- `").Append(failed.Fault).Append("`, ").Append(failed.Mode).Append(", round ").Append(failed.Round).Append(": ").AppendJoin("; ", failed.Broken);
         }
 
         return text.Append('\n').ToString();
@@ -56,21 +57,18 @@ internal static class FaultReport
 
     private static IEnumerable<(Fault Fault, string[] Cells)> Rows(IReadOnlyList<RoundResult> results)
     {
-        foreach (var fault in FaultCatalogue.All.Append(FaultCatalogue.Proof))
+        var groups = FaultCatalogue.All.Append(FaultCatalogue.Proof).SelectMany(fault =>
+            results.Where(result => result.Fault == fault.Name).GroupBy(result => result.Mode, (_, rounds) => (fault, rounds.ToList())));
+        foreach (var (fault, rounds) in groups)
         {
-            var rounds = results.Where(result => result.Fault == fault.Name).ToList();
-            if (rounds.Count == 0)
-            {
-                continue;
-            }
-
             var clients = rounds.Select(round => round.Clients).OfType<WriteGapReport>().ToList();
             var sound = rounds.Select(round => round.SoundAfterSeconds).OfType<double>().ToList();
             yield return (fault,
             [
+                rounds[0].Mode,
                 Text(rounds.Count),
                 Text(rounds.Count(round => round.Broken.Count == 0)),
-                clients.Count == rounds.Count ? Text(clients.Sum(client => client.LostCommits)) : "?",
+                clients.Count == rounds.Count ? Text(rounds.Sum(round => round.Clients!.LostCommits + (round.LocalClients?.LostCommits ?? 0))) : "?",
                 Text(rounds.Sum(round => round.WritersAtOnce)) + (rounds.Sum(round => round.AcceptingAtOnce) is var accepting and > 0 ? $" (accepting {accepting})" : ""),
                 Seconds(clients, client => client.WriteGapMs, samples => samples.Median),
                 Seconds(clients, client => client.WriteGapMs, samples => samples.Maximum),

@@ -7,21 +7,19 @@ using PgCluster.Playground.Hosts;
 namespace PgCluster.Bench.Faults;
 
 /// <summary>Does one fault after the other to a cluster under load and checks the invariants after each. A cluster that broke one is replaced.</summary>
-internal sealed class FaultRunner(HostNetwork network, FaultOptions options) : IAsyncDisposable
+/// <param name="results">Gets the result of each round.</param>
+internal sealed class FaultRunner(HostNetwork network, FaultOptions options, List<RoundResult> results) : IAsyncDisposable
 {
     private static readonly TimeSpan Warmup = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan BringUpBudget = TimeSpan.FromSeconds(120);
 
-    private readonly List<RoundResult> _results = [];
     private HostCluster? _cluster;
     private WriterSampler? _sampler;
-
-    public IReadOnlyList<RoundResult> Results => _results;
 
     public async Task<RoundResult> RunAsync(Fault fault, int round, Random random, TimeSpan hold, CancellationToken cancellationToken)
     {
         var layout = fault.NeedsOwnEtcd || options.Etcd == EtcdLayout.Own ? EtcdLayout.Own : EtcdLayout.Shared;
-        await PrepareAsync(layout, options.Etcd == EtcdLayout.Auto && !fault.NeedsOwnEtcd, cancellationToken);
+        await PrepareAsync(layout, options.Etcd == EtcdLayout.Auto && !fault.NeedsOwnEtcd, fault.NeedsArchive, cancellationToken);
         var events = new List<string>();
         var result = await RunAsync(_cluster!, fault, round, random, hold, events, cancellationToken);
         if (result.Broken.Count > 0)
@@ -30,16 +28,16 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options) : I
             await DropAsync();
         }
 
-        _results.Add(result with { Events = [.. events] });
+        results.Add(result with { Events = [.. events] });
         return result;
     }
 
     public async ValueTask DisposeAsync() => await DropAsync();
 
     /// <summary>A sound cluster, the one there is when it will do.</summary>
-    private async Task PrepareAsync(EtcdLayout layout, bool anyLayout, CancellationToken cancellationToken)
+    private async Task PrepareAsync(EtcdLayout layout, bool anyLayout, bool archives, CancellationToken cancellationToken)
     {
-        if (_cluster is not null && !anyLayout && _cluster.Layout != layout)
+        if (_cluster is not null && ((!anyLayout && _cluster.Layout != layout) || archives != (_cluster.Archive is not null)))
         {
             await DropAsync();
         }
@@ -50,7 +48,7 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options) : I
         }
 
         BenchOutput.Progress($"bringing a cluster up, etcd on {(layout == EtcdLayout.Own ? "three hosts of its own" : "the database hosts")}");
-        _cluster = new HostCluster(network, layout, options.Cluster);
+        _cluster = new HostCluster(network, layout, options.Cluster with { Archives = archives });
         await _cluster.StartAsync(cancellationToken);
         var (roles, amiss, _) = await _cluster.WaitUntilSoundAsync(BringUpBudget, cancellationToken);
         if (roles is null)
@@ -66,7 +64,7 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options) : I
         HostCluster cluster, Fault fault, int round, Random random, TimeSpan hold, List<string> events, CancellationToken cancellationToken)
     {
         var broken = new List<string>();
-        var result = new RoundResult { Fault = fault.Name, Round = round, Etcd = cluster.Layout.ToString().ToLowerInvariant(), HoldSeconds = hold.TotalSeconds, Broken = broken };
+        var result = new RoundResult { Fault = fault.Name, Mode = options.Mode, Round = round, Etcd = cluster.Layout.ToString().ToLowerInvariant(), HoldSeconds = hold.TotalSeconds, Broken = broken };
         var (roles, amiss, _) = await cluster.WaitUntilSoundAsync(options.Deadline, cancellationToken);
         if (roles is null)
         {
@@ -74,24 +72,13 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options) : I
             return result;
         }
 
-        WriteGapMeter meter;
-        try
+        await using var meter = await StartWritersAsync(cluster.ClientUri, options.Writers, broken, cancellationToken);
+        await using var local = await StartWritersAsync(cluster.PoolerUri(roles.Primary), options.LocalWriters, broken, cancellationToken);
+        if (broken.Count > 0)
         {
-            meter = await WriteGapMeter.StartAsync(
-                new WriteGapOptions
-                {
-                    Uri = cluster.ClientUri, Writers = options.Writers, PauseBetweenCommits = options.Pace, ConnectTimeout = TimeSpan.FromSeconds(5),
-                    VerifyTimeout = TimeSpan.FromSeconds(20),
-                },
-                cancellationToken);
-        }
-        catch (PgClusterException e)
-        {
-            broken.Add($"clients could not begin although the cluster is sound: {e.Message}");
             return result;
         }
 
-        await using var _ = meter;
         var acceptedBefore = _sampler!.Accepted.Count;
         await Task.Delay(Warmup, cancellationToken);
         var scene = new FaultScene(cluster, roles, random, hold, Say, cancellationToken);
@@ -115,24 +102,23 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options) : I
             broken.Add(string.Create(CultureInfo.InvariantCulture, $"not sound within {options.Deadline.TotalSeconds:0} s: {still}"));
         }
 
-        WriteGapReport? clients = null;
-        try
+        // A little longer, so that the end of the gap is seen.
+        await Task.Delay(TimeSpan.FromSeconds(1), cancellationToken);
+        var clients = await StopWritersAsync(meter, "the application's pooler", broken, cancellationToken);
+        var localClients = await StopWritersAsync(local, $"the pooler of {roles.Primary}", broken, cancellationToken);
+        Check(fault, hold, clients, broken);
+        if (after is not null && fault.VerifyAsync is { } verifyAsync)
         {
-            // A little longer, so that the end of the gap is seen.
-            await Task.Delay(TimeSpan.FromSeconds(1), cancellationToken);
-            clients = await meter.StopAsync(cancellationToken);
-            Check(fault, hold, clients, broken);
-        }
-        catch (PgClusterException e)
-        {
-            broken.Add($"whether commits were lost is not known: {e.Message}");
+            await verifyAsync(scene, after.Primary);
         }
 
+        broken.AddRange(scene.Broken);
         var overlaps = _sampler.Acknowledged;
         broken.AddRange(overlaps.Select(o => $"two writers at once: {o.First} on timeline {o.FirstTimeline} and {o.Second} on timeline {o.SecondTimeline}"));
         return result with
         {
             Clients = clients,
+            LocalClients = localClients,
             SoundAfterSeconds = after is null || scene.HarmedAt == 0 ? null : Stopwatch.GetElapsedTime(scene.HarmedAt, soundAt).TotalSeconds,
             SoundAfterHealSeconds = after is null ? null : Stopwatch.GetElapsedTime(healedAt, soundAt).TotalSeconds,
             WritersAtOnce = overlaps.Count,
@@ -144,22 +130,59 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options) : I
         void Say(string text) => events.Add(string.Create(CultureInfo.InvariantCulture, $"{TimeProvider.System.GetUtcNow():HH:mm:ss.fff} {text}"));
     }
 
-    private void Check(Fault fault, TimeSpan hold, WriteGapReport clients, List<string> broken)
+    /// <summary>Null when there are no writers, or they could not start.</summary>
+    private async Task<WriteGapMeter?> StartWritersAsync(string uri, int writers, List<string> broken, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return writers == 0 ? null : await WriteGapMeter.StartAsync(
+                new WriteGapOptions
+                {
+                    Uri = uri, Writers = writers, PauseBetweenCommits = options.Pace, ConnectTimeout = TimeSpan.FromSeconds(5),
+                    VerifyTimeout = TimeSpan.FromSeconds(20),
+                },
+                cancellationToken);
+        }
+        catch (PgClusterException e)
+        {
+            broken.Add($"clients could not begin although the cluster is sound: {e.Message}");
+            return null;
+        }
+    }
+
+    /// <summary>Stops the writers and accounts for their commits.</summary>
+    private static async Task<WriteGapReport?> StopWritersAsync(
+        WriteGapMeter? meter, string route, List<string> broken, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var clients = meter is null ? null : await meter.StopAsync(cancellationToken);
+            if (clients?.LostCommits > 0)
+            {
+                broken.Add($"{clients.LostCommits} acknowledged commits through {route} lost");
+            }
+
+            if (clients?.DoubledCommits > 0)
+            {
+                broken.Add($"{clients.DoubledCommits} commits through {route} doubled");
+            }
+
+            return clients;
+        }
+        catch (PgClusterException e)
+        {
+            broken.Add($"whether commits through {route} were lost is not known: {e.Message}");
+            return null;
+        }
+    }
+
+    /// <summary>The gap is that of the application's pooler: the pooler on the primary's host fails with that host.</summary>
+    private void Check(Fault fault, TimeSpan hold, WriteGapReport? clients, List<string> broken)
     {
         var limit = fault.LongestGap + (fault.StopsWrites ? hold : TimeSpan.Zero);
-        if (clients.WriteGapMs > limit.TotalMilliseconds)
+        if (clients?.WriteGapMs > limit.TotalMilliseconds)
         {
             broken.Add(string.Create(CultureInfo.InvariantCulture, $"no write for {clients.WriteGapMs / 1000:0.0} s, of {limit.TotalSeconds:0} s at most"));
-        }
-
-        if (clients.LostCommits > 0)
-        {
-            broken.Add($"{clients.LostCommits} acknowledged commits lost");
-        }
-
-        if (clients.DoubledCommits > 0)
-        {
-            broken.Add($"{clients.DoubledCommits} commits doubled");
         }
 
         if (_sampler!.Writes.Values.Sum() == 0)
@@ -185,7 +208,7 @@ internal sealed class FaultRunner(HostNetwork network, FaultOptions options) : I
 
     private string Keep(HostCluster cluster, Fault fault, int round, RoundResult result, List<string> events)
     {
-        var directory = cluster.CopyLogs(options.Keep, string.Create(CultureInfo.InvariantCulture, $"{fault.Name}-{round}"), cluster.ConfigFile);
+        var directory = cluster.CopyLogs(options.Keep, string.Create(CultureInfo.InvariantCulture, $"{fault.Name}-{options.Mode}-{round}"), cluster.ConfigFile);
         File.WriteAllLines(
             Path.Combine(directory, "round.txt"),
             [$"seed {options.Seed}", .. result.Broken, "", .. events, "", .. _sampler!.Writes.Select(w => $"{w.Key} acknowledged {w.Value} writes to the sampler")]);

@@ -7,6 +7,8 @@ namespace PgCluster.Bench.Faults;
 /// <summary>What a fault is done to.</summary>
 internal sealed class FaultScene(HostCluster cluster, SoundRoles roles, Random random, TimeSpan hold, Action<string> say, CancellationToken cancellationToken)
 {
+    private readonly List<string> _broken = [];
+
     public HostCluster Cluster => cluster;
 
     public Random Random => random;
@@ -30,6 +32,42 @@ internal sealed class FaultScene(HostCluster cluster, SoundRoles roles, Random r
 
     /// <summary>When the first harm was done, as a timestamp; 0 before.</summary>
     public long HarmedAt { get; private set; }
+
+    /// <summary>The invariants of this fault that broke.</summary>
+    public IReadOnlyList<string> Broken => _broken;
+
+    /// <summary>Records that an invariant of this fault broke.</summary>
+    public void Broke(string what) => _broken.Add(what);
+
+    /// <summary>Runs SQL on a node as the superuser, and returns the first value.</summary>
+    public async Task<string> QueryAsync(string node, string sql)
+    {
+        await using var source = DirectSource.Open(cluster.Host(node).Address, "postgres", TimeSpan.FromSeconds(30));
+        await using var command = source.CreateCommand(sql);
+        return await command.ExecuteScalarAsync(cancellationToken) as string ?? "";
+    }
+
+    /// <summary>A planned failover, which must succeed.</summary>
+    public async Task FailOverAsync()
+    {
+        var request = new FailoverRequest { Why = "fault suite", Actor = "fault suite" };
+        Done("planned failover");
+        var report = await (await cluster.Client.PrepareAsync(request, cancellationToken)).RunAsync(null, cancellationToken);
+        if (report.Outcome != OperationOutcome.Succeeded)
+        {
+            throw new InvalidOperationException($"the failover {report.Outcome}: {report.Error}");
+        }
+    }
+
+    /// <summary>Switches nodes on, one after the other.</summary>
+    public async Task BootAsync(params string[] nodes)
+    {
+        foreach (var node in nodes)
+        {
+            await cluster.BootAsync(cluster.Host(node), cancellationToken);
+            Done($"switched {node} on");
+        }
+    }
 
     /// <summary>Something was done to the cluster.</summary>
     public void Done(string what)

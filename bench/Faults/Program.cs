@@ -37,25 +37,14 @@ return await HubProcess.RunAsync(args, RunAllAsync);
 
 async Task<int> RunAllAsync(HostNetwork network, CancellationToken cancellationToken)
 {
-    await using var runner = new FaultRunner(network, options);
-    var random = new Random(options.Seed);
+    var results = new List<RoundResult>();
     var failed = false;
     try
     {
-        if (options.Soak)
+        foreach (var run in options.Runs)
         {
-            await SoakAsync(runner, random, cancellationToken);
-        }
-        else
-        {
-            // All of one layout of etcd, then all of the other: a cluster lasts as long as it holds.
-            foreach (var fault in faults.OrderBy(fault => fault.NeedsOwnEtcd))
-            {
-                for (var round = 1; round <= options.Rounds; round++)
-                {
-                    await RunAsync(runner, fault, round, new Random(HashCode(options.Seed, fault.Name, round)), fault.Freezes ? options.Freeze : options.Hold, cancellationToken);
-                }
-            }
+            await using var runner = new FaultRunner(network, run, results);
+            await (options.Soak ? SoakAsync(runner, new Random(options.Seed), cancellationToken) : RunEachAsync(runner, cancellationToken));
         }
     }
     catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -70,19 +59,32 @@ async Task<int> RunAllAsync(HostNetwork network, CancellationToken cancellationT
 
     if (options.Json)
     {
-        BenchOutput.Object(FaultReport.ToJson(options, runner.Results));
+        BenchOutput.Object(FaultReport.ToJson(options, results));
     }
     else
     {
-        FaultReport.Show(runner.Results);
+        FaultReport.Show(results);
     }
 
     if (options.Markdown is { } markdown)
     {
-        await FaultReport.WriteMarkdownAsync(markdown, options, runner.Results);
+        await FaultReport.WriteMarkdownAsync(markdown, options, results);
     }
 
-    return failed || runner.Results.Any(result => result.Broken.Count > 0) ? 1 : 0;
+    return failed || results.Any(result => result.Broken.Count > 0) ? 1 : 0;
+}
+
+async Task RunEachAsync(FaultRunner runner, CancellationToken cancellationToken)
+{
+    // All faults of one kind of cluster, then all of the next: a cluster lasts as long as it holds.
+    foreach (var fault in faults.OrderBy(fault => (fault.NeedsArchive, fault.NeedsOwnEtcd)))
+    {
+        for (var round = 1; round <= options.Rounds; round++)
+        {
+            var hold = fault.Freezes ? options.Freeze : options.Hold;
+            await RunAsync(runner, fault, round, new Random(HashCode(options.Seed, fault.Name, round)), hold, cancellationToken);
+        }
+    }
 }
 
 async Task SoakAsync(FaultRunner runner, Random random, CancellationToken cancellationToken)
@@ -90,8 +92,9 @@ async Task SoakAsync(FaultRunner runner, Random random, CancellationToken cancel
     var began = Stopwatch.GetTimestamp();
     for (var round = 1; Stopwatch.GetElapsedTime(began) < options.SoakTime; round++)
     {
-        // One layout for all of it: clusters are to grow old.
-        var usable = options.Etcd == EtcdLayout.Own ? faults : [.. faults.Where(fault => !fault.NeedsOwnEtcd)];
+        // One kind of cluster for all of it, where the faults allow that: clusters are to grow old.
+        Fault[] alike = [.. faults.Where(fault => !fault.NeedsArchive && (options.Etcd == EtcdLayout.Own || !fault.NeedsOwnEtcd))];
+        var usable = alike.Length > 0 ? alike : faults;
         var fault = usable[random.Next(usable.Length)];
         var hold = (fault.Freezes ? options.Freeze : options.Hold) * (0.1 + (0.9 * random.NextDouble()));
         await RunAsync(runner, fault, round, random, hold, cancellationToken);
@@ -103,7 +106,7 @@ async Task RunAsync(FaultRunner runner, Fault fault, int round, Random chance, T
 {
     var result = await runner.RunAsync(fault, round, chance, hold, cancellationToken);
     BenchOutput.Progress(FormattableString.Invariant(
-        $"{fault.Name} {round}: {(result.Broken.Count == 0 ? "held" : "BROKE: " + string.Join("; ", result.Broken))}; gap {result.Clients?.WriteGapMs ?? double.NaN:0} ms, {result.Clients?.ClientErrors} errors, {result.Clients?.Commits} commits, sound after {result.SoundAfterSeconds ?? double.NaN:0.0} s ({result.SoundAfterHealSeconds ?? double.NaN:0.0} s after it was healed){(result.Clients?.Errors is { Count: > 0 } errors ? $"; errors: {string.Join("; ", errors)}" : "")}"));
+        $"{fault.Name} {round} ({result.Mode}): {(result.Broken.Count == 0 ? "held" : "BROKE: " + string.Join("; ", result.Broken))}; gap {result.Clients?.WriteGapMs ?? double.NaN:0} ms, {result.Clients?.ClientErrors} errors, {result.Clients?.Commits} commits, sound after {result.SoundAfterSeconds ?? double.NaN:0.0} s ({result.SoundAfterHealSeconds ?? double.NaN:0.0} s after it was healed){(result.Clients?.Errors is { Count: > 0 } errors ? $"; errors: {string.Join("; ", errors)}" : "")}"));
 }
 
 // The same in every run, unlike string's own.

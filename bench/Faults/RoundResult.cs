@@ -5,6 +5,9 @@ internal sealed record RoundResult
 {
     public required string Fault { get; init; }
 
+    /// <summary>synchronous.mode of the cluster.</summary>
+    public required string Mode { get; init; }
+
     public required int Round { get; init; }
 
     public required string Etcd { get; init; }
@@ -16,6 +19,9 @@ internal sealed record RoundResult
 
     /// <summary>What the clients saw; null when the rows could not be read back.</summary>
     public WriteGapReport? Clients { get; init; }
+
+    /// <summary>The same for the clients of the pooler on the first primary's host; null too when there were none.</summary>
+    public WriteGapReport? LocalClients { get; init; }
 
     /// <summary>Seconds from the first harm until all was well.</summary>
     public double? SoundAfterSeconds { get; init; }

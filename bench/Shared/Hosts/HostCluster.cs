@@ -28,9 +28,15 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
 
     public ClusterConnection Client { get; private set; } = null!;
 
+    /// <summary>Null unless <see cref="HostedClusterOptions.Archives"/>.</summary>
+    public WalArchive? Archive { get; private set; }
+
     protected override int RoutePort => 6432;
 
     public HostUnit Agent(string node) => Unit("agent-" + node);
+
+    /// <summary>libpq URI of the pooler on a node's own host.</summary>
+    public string PoolerUri(string node) => ClientUri.Replace($"@{Application.Address}:", $"@{Host(node).Address}:", StringComparison.Ordinal);
 
     public override Task<(SoundRoles? Roles, string Amiss)> LookAsync(CancellationToken cancellationToken) => SoundCheck.LookAsync(this, cancellationToken);
 
@@ -52,6 +58,8 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
         }
 
         await base.DisposeAsync();
+        Archive?.Remove();
+        Archive = null;
     }
 
     protected override async Task PrepareAsync(CancellationToken cancellationToken)
@@ -76,6 +84,12 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
         };
         _agent = await AgentProgram.PrepareAsync(
             Options.Agent ?? TestAgent.Path, Account, Paths.Of("agent"), TimeProvider.System, cancellationToken);
+        if (Options.Archives)
+        {
+            Account.Own(Directory.CreateDirectory(Paths.Of("archive")).FullName);
+            Archive = new WalArchive(Paths.Of("archive"));
+        }
+
         await MakeServersAsync(home, cancellationToken);
         WriteConfiguration();
         AddUnits();
@@ -90,7 +104,7 @@ internal sealed class HostCluster(HostNetwork network, EtcdLayout layout, Hosted
         {
             var data = Paths.Data(server.Name);
             await template.CopyAsync(source, data, cancellationToken);
-            Write(Path.Combine(data, "postgresql.conf"), PlaygroundFiles.PostgresConf(_state, Paths, server));
+            Write(Path.Combine(data, "postgresql.conf"), PlaygroundFiles.PostgresConf(_state, Paths, server) + Archive?.Settings);
             await File.AppendAllTextAsync(
                 Path.Combine(data, "pg_hba.conf"), $"host all all {HostNetwork.Network} trust\nhost replication all {HostNetwork.Network} trust\n", cancellationToken);
             if (server != _state.Servers[0])

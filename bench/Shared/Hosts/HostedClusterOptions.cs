@@ -12,6 +12,9 @@ internal sealed record HostedClusterOptions
     /// <summary>Size of each host's disk.</summary>
     public int DiskMegabytes { get; init; } = 1536;
 
+    /// <summary>True when the servers have a <see cref="WalArchive"/>.</summary>
+    public bool Archives { get; init; }
+
     /// <summary>Options of the configuration, for example leader.ttl.</summary>
     public IReadOnlyDictionary<string, string> Settings { get; init; } = new Dictionary<string, string>();
 }
