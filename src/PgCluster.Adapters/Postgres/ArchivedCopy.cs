@@ -1,6 +1,5 @@
 using System.Security.Cryptography;
 using System.Text.RegularExpressions;
-using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Postgres;
 

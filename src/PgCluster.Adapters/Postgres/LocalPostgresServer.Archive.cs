@@ -96,7 +96,13 @@ internal sealed partial class LocalPostgresServer
     private async Task AcceptRefusalAsync(ArchiveQueue queue, string file, CancellationToken cancellationToken)
     {
         var command = await Tools().ReadSettingAsync("restore_command", ConfigArguments, cancellationToken).ConfigureAwait(false);
-        if (command is "" or SuspendedRestoreCommand)
+        if (command == SuspendedRestoreCommand)
+        {
+            // The file is queued again, and verified after the operation.
+            return;
+        }
+
+        if (command.Length == 0)
         {
             PostgresLog.RefusalAccepted(_logger, _options.NodeName, file);
         }

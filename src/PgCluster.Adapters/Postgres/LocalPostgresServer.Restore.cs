@@ -1,7 +1,6 @@
 using System.Globalization;
 using Npgsql;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -304,30 +304,10 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         }
     }
 
-    /// <summary>
-    /// A standby that hangs must not keep clients waiting, so a shutdown without progress becomes an immediate one. A slow shutdown checkpoint
-    /// does not: crash recovery would take longer.
-    /// </summary>
+    /// <summary>A standby that hangs must not keep clients waiting: a shutdown without progress becomes an immediate one.</summary>
     private async Task StopForRestartAsync(TimeSpan patience)
     {
-        using var stalled = new CancellationTokenSource();
-        var progress = _node.Server.ReadCheckpointProgress();
-        var stop = _node.Server.StopAsync(ShutdownMode.Fast, stalled.Token);
-        while (await Task.WhenAny(stop, Task.Delay(patience, _node.Time, stalled.Token)).ConfigureAwait(false) != stop)
-        {
-            (var before, progress) = (progress, _node.Server.ReadCheckpointProgress());
-            if (progress is null || progress == before)
-            {
-                break;
-            }
-        }
-
-        await stalled.CancelAsync().ConfigureAwait(false);
-        try
-        {
-            await stop.ConfigureAwait(false);
-        }
-        catch (OperationCanceledException)
+        if (!await FastShutdown.TryAsync(_node.Server, patience, _node.Time).ConfigureAwait(false))
         {
             NodeLog.ShutdownTooSlow(_node.Logger, patience.TotalSeconds);
             await _node.Server.StopAsync(ShutdownMode.Immediate, CancellationToken.None).ConfigureAwait(false);

@@ -144,6 +144,26 @@ public sealed class RestartTests(FastLeaderLab lab)
         }
     }
 
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task The_checkpoint_before_the_pause_may_take_longer_than_migrate_timeout()
+    {
+        await lab.WaitUntilSoundAsync();
+        var timeout = TimeSpan.FromSeconds(8);
+        var config = lab.Config with { Failover = lab.Config.Failover with { MigrateTimeout = timeout } };
+        var operation = FailoverOperation.For(new(lab.Store, lab.Peers, config, TimeProvider.System), new FailoverRequest { Actor = "it" });
+        await operation.PlanAsync(Token);
+        var checkpointer = Adapters.Process.ProcessTree.ChildrenOf(lab.Postmaster(operation.Plan.From!).Pid)
+            .Single(child => Adapters.Process.ProcessTree.TitleOf(child.Pid).Contains("checkpointer"));
+
+        checkpointer.Signal(UnixSignal.Stop);
+        var run = operation.RunAsync(null, Token);
+        await Task.WhenAny(run, Task.Delay(timeout * 1.5, Token));
+        checkpointer.Signal(UnixSignal.Continue);
+        var report = await run;
+        Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
+    }
+
     private async Task<(OperationReport Report, WriteGapReport Gap)> RestartWhileWritingAsync()
     {
         var request = new RestartRequest { PendingOnly = true, Why = "it", Actor = "it@here" };

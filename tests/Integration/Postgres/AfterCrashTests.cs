@@ -95,6 +95,20 @@ public sealed class AfterCrashTests : IAsyncDisposable
         Assert.Empty(Directory.GetDirectories(_lab.Root, "*.discarded-wal-*"));
     }
 
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_checkpoint_is_progress_of_a_shutdown_and_the_wait_for_a_frozen_standby_is_not()
+    {
+        await _lab.StartAsync("", "pg01", "pg02");
+        var before = _lab["pg01"].ReadCheckpointProgress();
+        await _lab.QueryAsync("pg01", "CHECKPOINT");
+        Assert.NotEqual(before, _lab["pg01"].ReadCheckpointProgress());
+
+        var sender = int.Parse((await _lab.QueryAsync("pg01", "SELECT pid FROM pg_stat_replication"))!, CultureInfo.InvariantCulture);
+        ProcessIdentity.Find(sender)!.Value.Signal(UnixSignal.Stop);
+        Assert.False(await FastShutdown.TryAsync(_lab["pg01"], TimeSpan.FromSeconds(1), TimeProvider.System).WaitAsync(Fixtures.Poll.Budget, Token));
+    }
+
     private static void Write(string path, string text) =>
         DurableFile.Write(path, text, UnixFileMode.UserRead | UnixFileMode.UserWrite, PostgresLab.Account);
 

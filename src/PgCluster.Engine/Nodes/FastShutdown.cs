@@ -1,0 +1,32 @@
+namespace PgCluster.Engine.Nodes;
+
+/// <summary>A fast shutdown whose timeout counts from its last progress. A slow shutdown checkpoint still ends sooner than crash recovery.</summary>
+internal static class FastShutdown
+{
+    /// <summary>False, with the server still shutting down, when the checkpointer has written nothing for <paramref name="patience"/>.</summary>
+    public static async Task<bool> TryAsync(IPostgresServer server, TimeSpan patience, TimeProvider time)
+    {
+        using var stalled = new CancellationTokenSource(patience, time);
+        var progress = server.ReadCheckpointProgress();
+        var stop = server.StopAsync(ShutdownMode.Fast, stalled.Token);
+        while (!stop.IsCompleted)
+        {
+            await Task.WhenAny(stop, Task.Delay(patience / 10, time)).ConfigureAwait(false);
+            if (server.ReadCheckpointProgress() is { } now && now != progress)
+            {
+                progress = now;
+                stalled.CancelAfter(patience);
+            }
+        }
+
+        try
+        {
+            await stop.ConfigureAwait(false);
+            return true;
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+    }
+}
