@@ -23,6 +23,8 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
 
     public IReadOnlyList<EtcdEndpoint> Endpoints => _endpoints;
 
+    public RevisionMark Revisions { get; } = new();
+
     /// <summary>The member that is spoken to now: the first one until it fails.</summary>
     public EtcdEndpoint Current => _endpoints[Volatile.Read(ref _current)];
 
@@ -68,7 +70,14 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         where T : class
     {
         var token = await GetTokenAsync(budget).ConfigureAwait(false);
-        return await TryAsync(call, token, authenticates: false, budget).ConfigureAwait(false);
+        var before = Revisions.Now;
+        var response = await TryAsync(call, token, authenticates: false, budget).ConfigureAwait(false);
+        if (((response as RangeResponse)?.Header ?? (response as TxnResponse)?.Header) is { Revision: > 0 } header)
+        {
+            Revisions.Observe(before, header.Revision);
+        }
+
+        return response;
     }
 
     /// <summary>What a stream is opened with.</summary>

@@ -38,6 +38,8 @@ internal sealed class EtcdStore : IClusterStore
 
     public string? Author => Client.Options.Author;
 
+    public int Generation => Client.Revisions.Now.Generation;
+
     /// <summary>The calls below.</summary>
     internal EtcdClient Client { get; }
 

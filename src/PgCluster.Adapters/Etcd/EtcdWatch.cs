@@ -28,6 +28,7 @@ internal sealed class EtcdWatch : IStoreWatch
     private readonly Task _pump;
     private TaskCompletionSource? _drained;
     private RpcException? _lastFailure;
+    private int _generation;
     private int _disposed;
 
     private EtcdWatch(EtcdClient client, string name, ByteString key, ByteString end, long firstRevision, Action<EtcdWatch> ended)
@@ -37,6 +38,7 @@ internal sealed class EtcdWatch : IStoreWatch
         _key = key;
         _end = end;
         _ended = ended;
+        _generation = client.Revisions.Now.Generation;
         _cursor = new WatchCursor(client.Keys, firstRevision);
         _pump = Task.Run(PumpAsync);
     }
@@ -47,6 +49,7 @@ internal sealed class EtcdWatch : IStoreWatch
         Denied,
         Compacted,
         ReaderTooSlow,
+        WentBack,
     }
 
     /// <summary>Where the watch would resume if its stream broke now.</summary>
@@ -140,7 +143,7 @@ internal sealed class EtcdWatch : IStoreWatch
                     (var outcome, detail) = await FollowAsync(endpoint, headers, limit).ConfigureAwait(false);
                     switch (outcome)
                     {
-                        case StreamOutcome.Compacted or StreamOutcome.ReaderTooSlow:
+                        case StreamOutcome.Compacted or StreamOutcome.ReaderTooSlow or StreamOutcome.WentBack:
                             failures = 0;
                             denied = false;
                             continue;
@@ -232,6 +235,11 @@ internal sealed class EtcdWatch : IStoreWatch
 
                 if (response.Created)
                 {
+                    if (await HasGoneBackAsync(response.Header.Revision).ConfigureAwait(false))
+                    {
+                        return (StreamOutcome.WentBack, "");
+                    }
+
                     limit.Restart(Timeout.InfiniteTimeSpan);
                     EtcdLog.WatchStarted(_client.Log, _name, create.StartRevision, endpoint.Name);
                     probing = ProbeAsync(endpoint, limit);
@@ -239,6 +247,7 @@ internal sealed class EtcdWatch : IStoreWatch
                 }
 
                 var events = _cursor.Accept(response);
+                _client.Revisions.Raise(_generation, response.Header.Revision);
                 if (response.CompactRevision > 0)
                 {
                     EtcdLog.WatchGap(_client.Log, _name, response.CompactRevision);
@@ -274,6 +283,28 @@ internal sealed class EtcdWatch : IStoreWatch
         await WaitForReaderAsync().ConfigureAwait(false);
         await _buffer.Writer.WriteAsync(left, _stop.Token).ConfigureAwait(false);
         return (StreamOutcome.ReaderTooSlow, "");
+    }
+
+    /// <summary>A restored etcd accepts a watch at a revision that it has not reached, and stays silent until then. Tells the reader of that.</summary>
+    /// <param name="revision">The revision of the member that has accepted the watch.</param>
+    private async Task<bool> HasGoneBackAsync(long revision)
+    {
+        if (revision < _client.Revisions.Now.Revision && _acknowledged.Task.IsCompleted)
+        {
+            // The member may only be lagging: the quorum decides.
+            var request = new RangeRequest { Key = _key, RangeEnd = _end, Limit = 1, KeysOnly = true };
+            await _client.ReadAsync(request, _client.StartBudget(_stop.Token)).ConfigureAwait(false);
+        }
+
+        var now = _client.Revisions.Now;
+        if (now.Generation == _generation)
+        {
+            return false;
+        }
+
+        _generation = now.Generation;
+        await _buffer.Writer.WriteAsync([_cursor.GoBackTo(now.Revision)], _stop.Token).ConfigureAwait(false);
+        return true;
     }
 
     private async Task WaitForReaderAsync()

@@ -22,6 +22,13 @@ internal sealed class WatchCursor(EtcdKeyspace keys, long firstRevision)
     /// <summary>Says that a stream broke: the next one resumes.</summary>
     public void Resume() => _moved = true;
 
+    /// <summary>The store has gone back in time: the watch continues after <paramref name="revision"/>.</summary>
+    public StoreEvent GoBackTo(long revision)
+    {
+        Next = revision + 1;
+        return new StoreEvent.Gap(revision, WentBack: true);
+    }
+
     /// <summary>Takes a response and returns the events in it that are new, in order.</summary>
     public IReadOnlyList<StoreEvent> Accept(WatchResponse response)
     {

@@ -82,6 +82,11 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
             }
         }
 
+        if (change is StoreEvent.Gap { WentBack: true })
+        {
+            (_revision, _listed) = (0, 0);
+        }
+
         _revision = Math.Max(_revision, change.Revision);
         switch (change)
         {
@@ -113,7 +118,7 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
             Delete(gone, everything.Revision);
         }
 
-        foreach (var entry in everything.Entries.Where(e => e.ModRevision > _known.GetValueOrDefault(e.Key)).OrderBy(e => e.ModRevision))
+        foreach (var entry in everything.Entries.Where(e => e.ModRevision != _known.GetValueOrDefault(e.Key)).OrderBy(e => e.ModRevision))
         {
             Put(entry);
         }

@@ -17,6 +17,12 @@ internal sealed class VoteLedger(TimeProvider time)
     {
         lock (_sync)
         {
+            if (range.Revision < _listed || _rows.Values.Any(row => row.Revision > range.Revision))
+            {
+                // The store has gone back in time.
+                _rows.Clear();
+            }
+
             _listed = range.Revision;
             foreach (var gone in _rows.Keys.Except(range.Entries.Select(e => e.Key), StringComparer.Ordinal).ToArray())
             {

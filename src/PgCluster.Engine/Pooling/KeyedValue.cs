@@ -5,7 +5,8 @@ namespace PgCluster.Engine.Pooling;
 /// <summary>A key's value at a revision.</summary>
 /// <param name="Value">Its value; null when the key is absent. An empty value is a value.</param>
 /// <param name="Revision">The revision that made it so, or, of an absent key, at which it was not there.</param>
-internal sealed record KeyedValue(string Key, string? Value, long Revision);
+/// <param name="Generation">See <see cref="Store.IClusterStore.Generation"/>.</param>
+internal sealed record KeyedValue(string Key, string? Value, long Revision, int Generation = 0);
 
 /// <summary>Filters over a sequence of keyed values; each remembers what it let through, key by key.</summary>
 internal static class KeyedValueOperators
@@ -14,12 +15,12 @@ internal static class KeyedValueOperators
     public static async IAsyncEnumerable<KeyedValue> WithRisingRevisions(
         this IAsyncEnumerable<KeyedValue> source, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        Dictionary<string, long> last = new(StringComparer.Ordinal);
+        Dictionary<string, (int Generation, long Revision)> last = new(StringComparer.Ordinal);
         await foreach (var item in source.WithCancellation(cancellationToken).ConfigureAwait(false))
         {
-            if (!last.TryGetValue(item.Key, out var revision) || item.Revision > revision)
+            if (!last.TryGetValue(item.Key, out var seen) || (item.Generation, item.Revision).CompareTo(seen) > 0)
             {
-                last[item.Key] = item.Revision;
+                last[item.Key] = (item.Generation, item.Revision);
                 yield return item;
             }
         }

@@ -30,7 +30,8 @@ internal sealed class PrimaryKeyStream(
         var loop = new KeyLoop(store, key, isPrefix: false, WatchRetry, time, e => PoolingLog.WatchFailed(logger, key, e.Message)) { ReadTimeout = getTimeout };
         return [loop.RunAsync(Write, cancellationToken), PollAsync()];
 
-        void Write(StoreEvent change) => values.TryWrite(new KeyedValue(key, change.After?.Value, change.After?.ModRevision ?? change.Revision));
+        void Write(StoreEvent change) =>
+            values.TryWrite(new KeyedValue(key, change.After?.Value, change.After?.ModRevision ?? change.Revision, store.Generation));
 
         async Task PollAsync()
         {

@@ -10,6 +10,9 @@ internal interface IClusterStore : IAsyncDisposable
     /// <summary>Who writes here, for the history: the name in this process's certificate of the cluster; null without one.</summary>
     string? Author => null;
 
+    /// <summary>How often this process has seen the store go back in time. Revisions can be compared only within one generation.</summary>
+    int Generation => 0;
+
     /// <summary>Reads one key; null when it is absent.</summary>
     Task<StoreEntry?> GetAsync(string key, CancellationToken cancellationToken);
 

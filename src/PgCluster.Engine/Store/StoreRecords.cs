@@ -68,9 +68,10 @@ internal abstract record StoreEvent(long Revision)
     public sealed record Delete(string Key, long Revision) : StoreEvent(Revision);
 
     /// <summary>
-    /// Events up to <paramref name="Revision"/> are gone (compacted): read the keys again. Events after it follow.
+    /// Events up to <paramref name="Revision"/> are gone: read the keys again. Events after it follow.
     /// </summary>
-    public sealed record Gap(long Revision) : StoreEvent(Revision);
+    /// <param name="WentBack">True when the store was restored or lost its data, so that earlier revisions occur again.</param>
+    public sealed record Gap(long Revision, bool WentBack = false) : StoreEvent(Revision);
 }
 
 /// <summary>Who takes a lock and why.</summary>
