@@ -100,6 +100,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
             NodesRunning = view.Nodes.Count(n => n.Node.State == NodeState.Running),
             SynchronousMode = site.Config.Synchronous.Mode,
             SynchronousStandbys = [.. view.Nodes.Where(n => n.Node.SyncState is SyncState.Sync or SyncState.Quorum).Select(n => n.Name)],
+            DataLossBound = DataLossBound.Check(view, site.Config).Evidence,
             Poolers = view.Poolers.Count,
             PoolersPaused = view.Poolers.Count(p => p.Pooler.State is PoolerState.Paused or PoolerState.Pausing),
             Quorum = view.Store.HasQuorum,

@@ -277,7 +277,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
             State = isStarting ? NodeState.Starting : NodeState.Unknown,
             PostmasterPid = postmaster.Pid,
             ShuttingDown = file is { Status: "stopping" },
-            RefusesAgent = !isStarting && cause is PostgresException or NpgsqlException { InnerException: null, IsTransient: false },
+            RefusesAgent = !isStarting && (ServerProbe.IsRefusal(cause) || cause is PostgresException { SqlState: PostgresErrorCodes.TooManyConnections }),
             Evidence = string.Create(
                 CultureInfo.InvariantCulture,
                 $"postmaster {postmaster.Pid} runs ({(file is { Status.Length: > 0 } ? file.Status : "starting")}) but does not answer: {Describe(cause)}"),

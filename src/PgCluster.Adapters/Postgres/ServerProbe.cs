@@ -115,7 +115,7 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
     private static bool IsSilence(Exception e) => e is NpgsqlException or TimeoutException or SocketException or IOException;
 
     /// <summary>True when asking again from here cannot help: the login, its database or its password.</summary>
-    private static bool IsRefusal(Exception e) => e switch
+    internal static bool IsRefusal(Exception e) => e switch
     {
         PostgresException { SqlState: [.. var group, _, _, _] } => group is "28" or "3D" or "42",
 

@@ -51,7 +51,32 @@ internal sealed class WalReader(string walDirectory, TimelineHistory history, in
         return end;
     }
 
-    /// <summary>The same from the end of a record on, which a server has replayed; that very place when no whole record follows.</summary>
+    /// <summary>True when the page before <paramref name="end"/> is filled up to there. The position may lie inside a record.</summary>
+    internal bool Reaches(Lsn end)
+    {
+        var pageBytes = (ulong)_page.Length;
+
+        // After a segment switch the rest of the segment is empty.
+        var isSwitch = end.Value % _segmentBytes == 0;
+        var page = isSwitch ? end.Value - _segmentBytes : (end.Value - 1) / pageBytes * pageBytes;
+        if (!LoadPage(page, continues: false, out _))
+        {
+            return false;
+        }
+
+        var isContinued = (BinaryPrimitives.ReadUInt16LittleEndian(_page.AsSpan(2)) & ContinuesRecord) != 0;
+        var filled = SkipPageHeader(page) + Aligned(isContinued ? BinaryPrimitives.ReadUInt32LittleEndian(_page.AsSpan(16)) : 0);
+        while (filled < page + pageBytes && BinaryPrimitives.ReadUInt32LittleEndian(At(filled)) is > 0 and var length)
+        {
+            filled += Aligned(length);
+        }
+
+        return isSwitch || filled >= end.Value;
+
+        static ulong Aligned(ulong length) => (length + Alignment - 1) / Alignment * Alignment;
+    }
+
+    /// <summary>As <see cref="FindEnd"/>, from the end of a record on, which a server has replayed; that very place when no whole record follows.</summary>
     internal Lsn FindEndAfter(Lsn replayed)
     {
         // What a segment held before it was used again may begin right there too, and names another predecessor than the one that ends there.

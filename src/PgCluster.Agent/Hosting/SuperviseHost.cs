@@ -108,8 +108,8 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
         var services = new NodeServices(self, config, store, parts, handoff, time, logs);
         await using var _ = services.ConfigureAwait(false);
         var node = new NodeSupervisor(
-            self, membership, parts.Server, store, services.Peers, services.Consensus, parts.Guard, time, logs.CreateLogger<NodeSupervisor>(),
-            ProductVersion.Text, Environment.MachineName, RoleHookProgram.Of(config.Roles, time));
+            self, membership, parts.Server, new DataDirectory(self.Name, self.DataDirectory), store, services.Peers, services.Consensus, parts.Guard,
+            time, logs.CreateLogger<NodeSupervisor>(), ProductVersion.Text, Environment.MachineName, RoleHookProgram.Of(config.Roles, time));
         await using var __ = node.ConfigureAwait(false);
         var handover = new StopHandover(self.Name, config, store, services.Peers, time, logs.CreateLogger<StopHandover>());
         var listening = services.ListenAsync(node, new FailoverMigration(new(store, services.Peers, config, time)), loaded.File);

@@ -63,6 +63,20 @@ sealed class IntegerKind<T>(
     Reading<T> Convert(long? number) => number is { } given && convert(given) is { } value ? new(value) : Refused;
 }
 
+/// <summary>Another kind, or an empty string for no value.</summary>
+sealed class OptionalKind<T>(ConfigKind<T> kind) : ConfigKind<T?>(kind.Unit, $"{kind.Expected}, or an empty string")
+    where T : struct
+{
+    public override Reading<T?> Read(ConfigValue value, string? directory) =>
+        value is ConfigValue.Text { Value: "" } ? new(null) : Convert(kind.Read(value, directory));
+
+    public override Reading<T?> Parse(string text, string? directory) => text.Length == 0 ? new(null) : Convert(kind.Parse(text, directory));
+
+    public override string Write(T? value) => value is { } given ? kind.Write(given) : TomlText.Quote("");
+
+    Reading<T?> Convert(Reading<T> reading) => reading.Expected is null ? new(reading.Value) : Refused;
+}
+
 /// <summary>true or false.</summary>
 sealed class BooleanKind() : ConfigKind<bool>("boolean", "true or false")
 {

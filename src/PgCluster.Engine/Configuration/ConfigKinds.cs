@@ -86,6 +86,8 @@ static class ConfigKinds
         alsoText: true,
         bytes => TomlText.Quote(SizeText.Format(bytes)));
 
+    public static ConfigKind<long?> OptionalSize { get; } = new OptionalKind<long>(Size);
+
     public static ConfigKind<int> Integer(string unit, int smallest, int largest) => new IntegerKind<int>(
         unit,
         string.Create(CultureInfo.InvariantCulture, $"an integer from {smallest} to {largest}"),

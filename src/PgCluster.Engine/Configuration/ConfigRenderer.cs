@@ -11,7 +11,7 @@ internal static class ConfigRenderer
     static readonly string[] Later =
     [
         "tls.operators", "tls.data_loss_operators", "postgres.ca_file", "postgres.authentication", "agent.pgcm_clients", "rejoin.logical_slots", "poolers.ca_file",
-        "rejoin.keep_wal_limit", "rejoin.external_slots",
+        "rejoin.keep_wal_limit", "rejoin.external_slots", "failover.max_data_loss",
     ];
 
     /// <summary>Writes every option.</summary>

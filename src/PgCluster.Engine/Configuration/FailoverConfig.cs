@@ -9,7 +9,7 @@ internal sealed record FailoverConfig
     /// <summary>What is done when the primary's PostgreSQL dies and its agent lives.</summary>
     public CrashPolicy PrimaryCrash { get; init; } = CrashPolicy.Automatic;
 
-    /// <summary>How long a primary that crashed may take to come back in place before it is replaced.</summary>
+    /// <summary>How long a primary may be in crash recovery before a standby replaces it, if one can.</summary>
     public TimeSpan RestartTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Budget of asking one agent for its state.</summary>
@@ -33,7 +33,7 @@ internal sealed record FailoverConfig
     /// <summary>Budget from the stop of the old primary until the new one is published.</summary>
     public TimeSpan MigrateTimeout { get; init; } = TimeSpan.FromSeconds(15);
 
-    /// <summary>Budget of all undo together.</summary>
+    /// <summary>Timeout of each undo step.</summary>
     public TimeSpan UndoTimeout { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Budget of the other nodes to replicate from the new primary.</summary>
@@ -41,6 +41,12 @@ internal sealed record FailoverConfig
 
     /// <summary>Bytes of WAL a target may lag behind before a planned failover refuses.</summary>
     public long MaxLag { get; init; } = 16L << 20;
+
+    /// <summary>Bytes of WAL that an automatic failover may lose where replication is asynchronous; null for <see cref="MaxLag"/>.</summary>
+    public long? MaxDataLoss { get; init; }
+
+    /// <summary>The bound in force. Configurations from before <see cref="MaxDataLoss"/> set it with <see cref="MaxLag"/>.</summary>
+    internal long DataLossLimit => MaxDataLoss ?? MaxLag;
 
     /// <summary>Age from which an open transaction counts as a blocker of a pause.</summary>
     public TimeSpan BlockerAge { get; init; } = TimeSpan.FromSeconds(1);

@@ -22,6 +22,9 @@ internal sealed class ElectionBallot(ClusterState state)
     /// <summary>Who led last.</summary>
     public LastLeader? LastLeader { get; private set; } = state.LastLeader;
 
+    /// <summary>See <see cref="Synchronous.CommitQuorum.RecordsAreOutdated"/>.</summary>
+    public bool RecordsAreOutdated { get; init; }
+
     /// <summary>What makes a takeover void when it does not hold any more.</summary>
     public IReadOnlyList<StoreCondition> Unchanged =>
         [state.Unchanged(StoreKeys.LastLeader), state.Unchanged(StoreKeys.Operation), state.Unchanged(StoreKeys.Synchronous), state.Unchanged(StoreKeys.Cluster)];
@@ -43,6 +46,11 @@ internal sealed class ElectionBallot(ClusterState state)
         return this;
     }
 
+    /// <summary>The verdict of an election among these reports. No agent is asked, and no standby is detached.</summary>
+    /// <param name="isHealthy">The observers' verdict on a node; null when there is none.</param>
+    public ElectionVerdict Rehearse(ClusterConfig config, IReadOnlyList<NodeReport> reports, Func<string, bool?> isHealthy) =>
+        Decide(config, node => (reports.FirstOrDefault(r => r.Name == node.Name), "its agent has not reported"), isHealthy);
+
     /// <summary>Asks every agent for its vote, all at once, and decides.</summary>
     /// <param name="ask">Asks one node.</param>
     /// <param name="lost">A node that is not asked, because this is about its loss; null for none.</param>
@@ -52,38 +60,57 @@ internal sealed class ElectionBallot(ClusterState state)
         ClusterConfig config, Func<NodeConfig, CancellationToken, Task<NodeReport>> ask, string? lost, Func<string, bool?> isHealthy, TimeProvider time,
         CancellationToken cancellationToken)
     {
-        using var budget = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
+        var budget = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
         var asked = config.Nodes.Select(n => (Node: n, Answer: n.Name == lost ? Task.FromResult<(NodeReport? Report, string Silence)>((null, "it leads now, and this is about its loss")) : AskAsync(n, ask, budget.Token))).ToArray();
+
+        // Votes that are still open after the verdict keep their deadline: each holds its agent's gate.
+        _ = Task.WhenAll(asked.Select(a => a.Answer)).ContinueWith(_ => budget.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
 
         // Nothing that a lost leader or a node that all observers miss could say is worth waiting for, except of one that nobody but itself may follow.
         var needed = Task.WhenAll(asked.Where(a => a.Node.Name == LastLeader?.Node ? LastLeader.MayStillRun : isHealthy(a.Node.Name) != false).Select(a => a.Answer));
         var first = await Task.WhenAny(needed, EnoughAsync()).ConfigureAwait(false);
         if (first != needed)
         {
-            await Task.WhenAny(needed, Task.Delay(GraceForTheRest, time, budget.Token)).ConfigureAwait(false);
+            await Task.WhenAny(needed, Task.Delay(GraceForTheRest, time, cancellationToken)).ConfigureAwait(false);
         }
 
         cancellationToken.ThrowIfCancellationRequested();
         Voters = [.. asked.Where(a => a.Answer.IsCompletedSuccessfully && a.Answer.Result.Report?.Postgres.Role == NodeRole.Standby).Select(a => a.Node.Name)];
-        return Verdict = Decide();
+        return Verdict = DecideNow();
 
-        ElectionVerdict Decide() => ElectionRule.Decide(new ElectionSituation(
-            [.. asked.Select(a =>
-            {
-                var (report, silence) = a.Answer.IsCompletedSuccessfully ? a.Answer.Result : (null, "its agent has not answered yet");
-                return new ElectionNode(
-                    a.Node.Name, a.Node.FailureDomain, a.Node.Weight, report?.Postgres, silence,
-                    a.Node.NoFailover ? "is marked no_failover" : state.SuspendedNodes.TryGetValue(a.Node.Name, out var suspended) ? $"is {suspended}" : report?.CannotLead, isHealthy(a.Node.Name));
-            })],
-            LastLeader, state.Synchronous, config.Failover.MaxLag));
+        ElectionVerdict DecideNow() => Decide(
+            config,
+            node => asked.Single(a => a.Node.Name == node.Name).Answer is { IsCompletedSuccessfully: true } answer
+                ? answer.Result
+                : (null, "its agent has not answered yet"),
+            isHealthy);
 
         async Task EnoughAsync()
         {
             var left = asked.Select(a => (Task)a.Answer).ToList();
-            while (left.Count > 0 && Decide() is not { Winner: not null, Vouched: true })
+            while (left.Count > 0 && DecideNow() is not { Winner: not null, Vouched: true, Source: null })
             {
                 left.Remove(await Task.WhenAny(left).ConfigureAwait(false));
             }
+        }
+    }
+
+    private ElectionVerdict Decide(
+        ClusterConfig config, Func<NodeConfig, (NodeReport? Report, string Silence)> answerOf, Func<string, bool?> isHealthy)
+    {
+        return ElectionRule.Decide(new ElectionSituation([.. config.Nodes.Select(Voter)], LastLeader, state.Synchronous, config.Failover.DataLossLimit)
+        {
+            Mode = config.Synchronous.Mode,
+            RecordsAreOutdated = RecordsAreOutdated,
+        });
+
+        ElectionNode Voter(NodeConfig node)
+        {
+            var (report, silence) = answerOf(node);
+            var barred = node.NoFailover ? "is marked no_failover"
+                : state.SuspendedNodes.TryGetValue(node.Name, out var suspended) ? $"is {suspended}"
+                : report?.CannotLead;
+            return new(node.Name, node.FailureDomain, node.Weight, report?.Postgres, silence, barred, isHealthy(node.Name));
         }
     }
 

@@ -11,6 +11,9 @@ namespace PgCluster.Engine.Failover;
 /// </summary>
 internal static class CandidateRule
 {
+    // Under load a smaller lag is noise, and the run would choose another target than -WhatIf did.
+    private const long LagUnit = 1 << 20;
+
     /// <summary>Judges every node, the best first.</summary>
     /// <param name="nodes">All nodes.</param>
     /// <param name="primary">The primary, or the one that is gone; null when unknown.</param>
@@ -55,6 +58,11 @@ internal static class CandidateRule
         if (node.CannotLead is { } obstacle)
         {
             against.Add(obstacle);
+        }
+
+        if (server.Restoring)
+        {
+            against.Add("is being restored (recovery.signal)");
         }
 
         if (node.Node.Role != NodeRole.Standby)
@@ -113,7 +121,7 @@ internal static class CandidateRule
         Timeline = forced ? node.Node.Timeline : 0,
         Received = forced ? node.Postgres?.Lsn ?? Lsn.Zero : Lsn.Zero,
         SyncState = node.Node.SyncState,
-        LagBytes = node.Node.LagBytes,
+        LagBytes = node.Node.LagBytes / LagUnit,
     };
 
     private static string Describe(NodeObservation node) => string.Create(

@@ -1,8 +1,10 @@
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
+using PgCluster.Engine.Synchronous;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Failover;
@@ -17,6 +19,11 @@ internal sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Cl
         names is null || CertificateRoles.MayLoseData(config, names) || !plan.Checks.Any(c => c is { Reason: Reason.DataLossNotAllowed, Status: CheckStatus.Warning })
             ? plan
             : plan with { Checks = [.. plan.Checks, new("MayLoseData", CheckStatus.Failed, MayNot(names), Remedy, Reason.NotPermitted)], Steps = [] };
+
+    /// <summary>The quorum rule for the loss of a primary. Without a record of the last leader, <paramref name="old"/> stands in.</summary>
+    public static CommitQuorum QuorumOf(
+        SynchronousPolicyRecord? policy, LastLeader? last, string? old, IReadOnlyList<(string Name, PostgresStatus? Server)> nodes) =>
+        new(policy, last ?? (old is null ? null : new LastLeader(old, 0, "")), nodes);
 
     /// <summary>The same by the target's own agent, which believes neither the caller's plan nor the caller's configuration.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NotPermitted"/>.</exception>
@@ -46,12 +53,11 @@ internal sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Cl
     internal async Task<string?> FindRiskAsync(PostgresStatus server, string? old, CancellationToken cancellationToken)
     {
         var policy = await store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false);
+        var last = await store.GetLastLeaderAsync(cancellationToken).ConfigureAwait(false);
         using var budget = new TimeLimit(config.Failover.HealthCheckTimeout / 2, time, cancellationToken);
-        var others = await Task.WhenAll(config.Nodes
-            .Where(n => n.Name != target && policy?.InForce.Any(p => p.Standbys.Contains(n.Name)) == true)
-            .Select(n => AskAsync(n.Name))).ConfigureAwait(false);
+        var others = await Task.WhenAll(config.Nodes.Where(n => n.Name != target).Select(n => AskAsync(n.Name))).ConfigureAwait(false);
         cancellationToken.ThrowIfCancellationRequested();
-        return FailoverChecks.Vouching(policy, [(target, server), .. others], new FailoverRequest(), old, target) is { Status: CheckStatus.Failed } check ? check.Evidence : null;
+        return QuorumOf(policy, last, old, [(target, server), .. others]).Judge(target).Risk;
 
         async Task<(string Name, PostgresStatus? Server)> AskAsync(string name)
         {

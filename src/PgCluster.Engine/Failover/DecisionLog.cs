@@ -78,6 +78,9 @@ internal enum DecisionState
 /// <param name="Timeline">The target's timeline since its promotion; 0 before.</param>
 internal sealed record OperationDecision(string Id, DecisionState State, string? From, string Target, int Timeline = 0)
 {
+    /// <summary>True when an operator forces a failover from a leader whose server does not answer: its agent is to kill that server.</summary>
+    public bool? Fences { get; init; }
+
     /// <summary>As JSON, as it stands in the store.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.OperationDecision);
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Archive;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Switchover;
@@ -77,7 +76,7 @@ internal static class FailoverChecks
             yield return check;
         }
 
-        yield return ArchiveChecks.Archiver(primary, options);
+        yield return ArchiveChecks.BeforeFailover(primary, view.Nodes.FirstOrDefault(n => n.Name == target), options);
         yield return PauseBlockers(view, request.BlockerPolicy, options);
     }
 
@@ -109,6 +108,13 @@ internal static class FailoverChecks
     /// <summary>Whether sessions would keep a pooler from pausing.</summary>
     internal static PreflightCheck PauseBlockers(ClusterView view, BlockerPolicy policy, FailoverConfig options)
     {
+        if (view.BlockersUnknown is { } why)
+        {
+            return new("PauseBlockers", policy == BlockerPolicy.Abort ? CheckStatus.Failed : CheckStatus.Warning,
+                $"open transactions on the primary were not checked: {why}",
+                "try again, or look for long transactions in pg_stat_activity and choose -BlockerPolicy Wait", Reason.BlockedBySessions);
+        }
+
         if (view.Blockers.Count == 0)
         {
             return new("PauseBlockers", CheckStatus.Passed, "no long transaction is open");
@@ -132,50 +138,40 @@ internal static class FailoverChecks
             : new("ForceGiven", CheckStatus.Failed, $"no node runs as a primary{(old is null ? "" : $"; {old.Name} is {old.Node.State}: {old.Node.Evidence}")}",
                 "when it cannot be brought back, ask for a forced failover by -Force", Reason.ForceRequired);
 
-        yield return view.PublishedPrimaryAnswers
+        // The leader's own agent can stop a server that hangs or is still in recovery. The operation's step "fence" waits for that.
+        var fenced = view.Nodes.FirstOrDefault(n => n.Name == view.Leader?.Node && n.Name == old?.Name)?.Postgres
+            is { State: NodeState.Unknown or NodeState.Starting, Restoring: false };
+        yield return view.PublishedPrimaryAnswers && !fenced
             ? new("OldPrimaryGone", CheckStatus.Failed, $"the PostgreSQL of {old?.Name} still answers at {view.PublishedPrimary?.Value}",
                 "a second primary must not be made: stop it, or bring its agent back", Reason.OldPrimaryStillRunning)
-            : new("OldPrimaryGone", CheckStatus.Passed, old is null ? "no primary was ever published" : $"{old.Name} does not answer");
+            : new("OldPrimaryGone", CheckStatus.Passed,
+                old is null ? "no primary was ever published" : fenced ? $"{old.Name} is {old.Node.State}" : $"{old.Name} does not answer");
 
-        yield return view.Leader is { } leader
-            ? new("LeaseEnded", CheckStatus.Failed, $"{leader.Node} still holds the leader's lease, so it may be writing",
-                "wait until it has ended: at most leader.ttl after its agent's last word", Reason.OldPrimaryStillRunning)
-            : new("LeaseEnded", CheckStatus.Passed, "nobody holds the leader's lease");
+        yield return view.Leader is not { } leader ? new("LeaseEnded", CheckStatus.Passed, "nobody holds the leader's lease")
+            : fenced ? new("LeaseEnded", CheckStatus.Warning, $"{leader.Node} holds the leader lease: {old!.Node.Evidence}",
+                "its agent will kill PostgreSQL and release the lease first", Reason.OldPrimaryStillRunning)
+            : new("LeaseEnded", CheckStatus.Failed, $"{leader.Node} still holds the leader's lease, so it may be writing",
+                "wait until it has ended: at most leader.ttl after its agent's last word", Reason.OldPrimaryStillRunning);
 
-        yield return Vouching(view.Synchronous, [.. view.Nodes.Select(n => (n.Name, n.Postgres))], request, old?.Name, target);
+        yield return EveryCommit(view, request, old?.Name, target);
     }
 
-    /// <summary>
-    /// Whether the target is sure to have every commit that the primary has acknowledged: enough of the standbys that commits waited for have to say that they have no more than it.
-    /// </summary>
-    /// <param name="policy">The policy on record; null when there is none.</param>
-    /// <param name="servers">What is known of the nodes' servers; null for one that did not answer.</param>
-    /// <param name="old">The primary that is gone; null when unknown.</param>
-    /// <param name="target">Who is to take over; null when nobody may.</param>
-    internal static PreflightCheck Vouching(
-        SynchronousPolicyRecord? policy, IReadOnlyList<(string Name, PostgresStatus? Server)> servers, FailoverRequest request, string? old, string? target)
+    /// <summary>Whether the target has every commit that the primary <paramref name="old"/> acknowledged.</summary>
+    private static PreflightCheck EveryCommit(ClusterView view, FailoverRequest request, string? old, string? target)
     {
-        if (policy is null || policy.NeededToVouch == 0 || (old is not null && policy.Primary != old))
+        var quorum = DataLossCheck.QuorumOf(view.Synchronous, view.LastLeader, old, [.. view.Nodes.Select(n => (n.Name, n.Postgres))]);
+        var proof = target is null ? null : quorum.Judge(target);
+        if (proof is { IsComplete: true })
         {
-            return new("EveryCommitVouchedFor", request.AllowDataLoss ? CheckStatus.Warning : CheckStatus.Failed,
-                "no synchronous policy is recorded under which a standby must have every acknowledged commit",
-                "give -AllowDataLoss to accept that acknowledged commits may be lost", Reason.DataLossNotAllowed);
+            return new("EveryCommitVouchedFor", CheckStatus.Passed, proof.Evidence);
         }
 
-        // Of a standby that is down only its latest checkpoint is known, not what it has received.
-        var most = servers.FirstOrDefault(s => s.Name == target).Server;
-        int Vouch(SynchronousPolicyRecord inForce) => servers.Count(s =>
-            s.Server is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming } server && inForce.Standbys.Contains(s.Name)
-            && (most is null || Position(server).CompareTo(Position(most)) <= 0));
-        var evidence = string.Join("; ", policy.InForce.Select(p => string.Create(
-            CultureInfo.InvariantCulture,
-            $"a commit of {p.Primary} was on {p.Count} of {string.Join(", ", p.Standbys)}; {p.NeededToVouch} of them have to answer{(most is null ? "" : $" and have no more than {target}")}, {Vouch(p)} do")));
-        return policy.InForce.All(p => Vouch(p) >= p.NeededToVouch)
-            ? new("EveryCommitVouchedFor", CheckStatus.Passed, evidence)
-            : new("EveryCommitVouchedFor", request.AllowDataLoss ? CheckStatus.Warning : CheckStatus.Failed, evidence,
-                "bring the missing standbys back, let the one that has most take over, or give -AllowDataLoss to accept that acknowledged commits may be lost", Reason.DataLossNotAllowed);
-
-        static (int Timeline, Lsn Lsn) Position(PostgresStatus server) => (server.Timeline, server.Lsn ?? Lsn.Zero);
+        var paused = view.Nodes.FirstOrDefault(n => n.Postgres is { ReplayPaused: true } && quorum.Judge(n.Name).IsComplete);
+        return new("EveryCommitVouchedFor", request.AllowDataLoss ? CheckStatus.Warning : CheckStatus.Failed, proof?.Risk ?? "no standby can be promoted",
+            paused is not null
+                ? $"{paused.Name} has every commit: run SELECT pg_wal_replay_resume() there, and fail over to it"
+                : "bring the missing nodes back, choose the standby with the most WAL, or pass -AllowDataLoss to accept the loss of acknowledged commits",
+            Reason.DataLossNotAllowed);
     }
 
     internal static PreflightCheck Target(FailoverRequest request, IReadOnlyList<CandidateVerdict> candidates, string? target)

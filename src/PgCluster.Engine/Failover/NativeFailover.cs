@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using PgCluster.Engine.Maintenance;
 using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 
@@ -10,6 +11,10 @@ namespace PgCluster.Engine.Failover;
 /// <summary>The failover where the agents themselves move the primary.</summary>
 internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest request) : FailoverOperation(cluster, request)
 {
+    private static readonly TimeSpan BetweenLeaseChecks = TimeSpan.FromMilliseconds(50);
+
+    private bool _fences;
+
     private string From => Plan.From!;
 
     protected override void AddSteps(ClusterView view, string target)
@@ -21,6 +26,13 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
             [.. view.Nodes.Where(n => n.Name != target && n.Postgres is not null && (!Plan.Forced || n.Node.Role == NodeRole.Standby)).Select(n => n.Name)];
 
         LockStep("take the cluster's lock and announce the operation");
+        _fences = Plan.Forced && view.Leader is not null;
+        if (_fences)
+        {
+            Step("fence", $"wait until the agent of {From} has killed PostgreSQL and released the leader lease", [From], Options.MigrateTimeout,
+                Guarded(UntilFencedAsync));
+        }
+
         RecheckStep(RecheckNodesAsync);
         if (Plan.Forced)
         {
@@ -48,9 +60,10 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     protected override async Task<string> LockAsync(CancellationToken cancellationToken)
     {
         var held = await base.LockAsync(cancellationToken).ConfigureAwait(false);
+        var decision = new OperationDecision(Plan.Id, DecisionState.Running, Plan.From, Target.Name) { Fences = _fences ? true : null };
         var announced = await Store.CommitAsync(
             [new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision)],
-            [new StoreOperation.Put(StoreKeys.Operation, new OperationDecision(Plan.Id, DecisionState.Running, Plan.From, Target.Name).ToJson())],
+            [new StoreOperation.Put(StoreKeys.Operation, decision.ToJson())],
             cancellationToken).ConfigureAwait(false);
         return announced.Succeeded ? held : throw new PgClusterException(Reason.LockLost, "the lock was gone before the operation could be announced");
     }
@@ -89,6 +102,22 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         return satisfied
             ? [.. view.Nodes.Where(n => n.Name != target && n.Node is { Role: NodeRole.Standby, State: NodeState.Running, Suspended: null }).Select(n => n.Name)]
             : [];
+    }
+
+    /// <summary>The leader's agent reads the announced operation. It keeps a server that has begun to serve again, and this step then fails.</summary>
+    private async Task<string> UntilFencedAsync(CancellationToken cancellationToken)
+    {
+        while (await Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false) is { } leader)
+        {
+            if (leader.Node != From)
+            {
+                throw new PgClusterException(Reason.PlanStale, $"{leader.Node} has become the leader meanwhile") { Target = leader.Node };
+            }
+
+            await Task.Delay(BetweenLeaseChecks, Time, cancellationToken).ConfigureAwait(false);
+        }
+
+        return $"{From} has released the leader lease";
     }
 
     private async Task<string> RecheckNodesAsync(CancellationToken cancellationToken)

@@ -17,11 +17,12 @@ namespace PgCluster.Engine.Failover;
 /// The policy before, while commits that only it vouches for may still have to be found: it holds beside this one, until the standbys of this one have been
 /// seen to have everything up to the change. Null when there is none.
 /// </param>
-internal sealed partial record SynchronousPolicyRecord(string Primary, int Timeline, int Count, IReadOnlyList<string> Standbys, SynchronousPolicyRecord? Previous = null)
+/// <param name="EndsAt">
+/// Set by the promotion that ended this policy: every commit that was acknowledged under it, and kept, lies at or before this position.
+/// </param>
+internal sealed partial record SynchronousPolicyRecord(
+    string Primary, int Timeline, int Count, IReadOnlyList<string> Standbys, SynchronousPolicyRecord? Previous = null, WalPosition? EndsAt = null)
 {
-    /// <summary>How many of the named standbys must be asked so that one of them has every acknowledged commit; 0 when nothing vouches.</summary>
-    public int NeededToVouch => Count == 0 || Standbys.Contains("*") ? 0 : Standbys.Count - Count + 1;
-
     /// <summary>This policy and every one before it that still holds, the newest first.</summary>
     [JsonIgnore]
     public IEnumerable<SynchronousPolicyRecord> InForce
@@ -34,6 +35,21 @@ internal sealed partial record SynchronousPolicyRecord(string Primary, int Timel
             }
         }
     }
+
+    /// <summary>
+    /// The standbys that can acknowledge a commit: <c>*</c> stands for every node, names compare without regard to case as in
+    /// PostgreSQL, and the primary's own name does not count.
+    /// </summary>
+    /// <param name="nodes">The names of the cluster's nodes.</param>
+    public IReadOnlyList<string> Members(IReadOnlyCollection<string> nodes)
+    {
+        var comparer = StringComparer.OrdinalIgnoreCase;
+        return [.. Standbys.SelectMany(name => name == "*" ? nodes : [nodes.FirstOrDefault(node => comparer.Equals(node, name)) ?? name])
+            .Except([Primary], comparer)];
+    }
+
+    /// <summary>This policy and those before it, after a promotion at <paramref name="fork"/>.</summary>
+    public SynchronousPolicyRecord EndedAt(WalPosition fork) => this with { EndsAt = fork, Previous = Previous?.EndedAt(fork) };
 
     /// <summary>True when a commit waits for the same standbys under both, whatever came before either.</summary>
     public bool IsSameAs(SynchronousPolicyRecord? other) =>

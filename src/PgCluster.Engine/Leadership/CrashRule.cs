@@ -1,6 +1,7 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Synchronous;
 
 namespace PgCluster.Engine.Leadership;
 
@@ -20,20 +21,29 @@ internal static class CrashRule
     /// <param name="restarts">How long ago this agent started it in place after a crash, each time.</param>
     public static bool ReleasesLeadership(ClusterConfig config, NodeConfig self, SynchronousPolicyRecord? policy, PostgresStatus? last, IEnumerable<TimeSpan> restarts)
     {
-        var synchronous = last is null
-            ? policy is { Count: > 0 }
-            : policy is { Count: > 0 } && last.Standbys.Count(s => s.SyncState is SyncState.Sync or SyncState.Quorum) >= policy.Count;
         return AnotherMayTakeOver(config, self) && (restarts.Count(ago => ago < RestartsWithin) >= MostRestarts || config.Failover.PrimaryCrash switch
         {
             CrashPolicy.Failover => true,
             CrashPolicy.Restart => false,
-            _ => synchronous,
+            _ => last is null ? policy is { Count: > 0 } : StandbysHaveEveryCommit(config, self, policy, last),
         });
     }
 
     /// <summary>True when another node could replace this one without a person: only then this one has to stop when it cannot renew its lease.</summary>
     public static bool AnotherMayTakeOver(ClusterConfig config, NodeConfig self) =>
         config.Failover.Mode == FailoverMode.Automatic && config.Nodes.Any(n => n.Name != self.Name && !n.NoFailover);
+
+    /// <summary>Whether the standbys that streamed before the crash are a quorum.</summary>
+    private static bool StandbysHaveEveryCommit(ClusterConfig config, NodeConfig self, SynchronousPolicyRecord? policy, PostgresStatus last)
+    {
+        (string Name, PostgresStatus? Server)[] nodes = [.. config.Nodes.Select(n => (n.Name, StandbyOf(n.Name)))];
+        var quorum = new CommitQuorum(policy, new LastLeader(self.Name, last.Timeline, "") { DurabilityGaps = last.DurabilityGaps }, nodes);
+        return nodes.Any(n => n.Server is not null && quorum.Judge(n.Name).IsComplete);
+
+        PostgresStatus? StandbyOf(string name) => last.Standbys.FirstOrDefault(s => s.Name == name && s.State is "streaming" or "catchup") is { } peer
+            ? new() { Role = NodeRole.Standby, State = NodeState.Running, Timeline = last.Timeline, Lsn = peer.FlushLsn }
+            : null;
+    }
 
     /// <summary>How long others may take to be elected before a leader that has handed over comes back in place: two rounds of votes.</summary>
     public static TimeSpan ChanceForOthers(ClusterConfig config) => config.Failover.HealthCheckTimeout * 2;

@@ -58,14 +58,13 @@ internal sealed partial class LeaderLease(
     /// done in the same transaction. False when the store said no: nothing was changed.
     /// </summary>
     /// <param name="current">The key as it was read; null when it was absent.</param>
-    /// <param name="timeline">The timeline this node is going to lead on.</param>
-    /// <param name="lsn">Where it begins; null when unknown.</param>
+    /// <param name="begins">The record of the new term, which gets its id here.</param>
     /// <param name="conditions">What must hold besides.</param>
     /// <param name="operations">What is written besides.</param>
     /// <param name="cancellationToken">Ends the try; when the key was written by then, it stands until its lease ends.</param>
     /// <param name="early">What <see cref="AskEarly"/> gave; null to ask now.</param>
     public async Task<bool> TakeAsync(
-        StoreEntry? current, int timeline, Lsn? lsn, IReadOnlyList<StoreCondition> conditions, IReadOnlyList<StoreOperation> operations,
+        StoreEntry? current, LastLeader begins, IReadOnlyList<StoreCondition> conditions, IReadOnlyList<StoreOperation> operations,
         EarlyLease? early, CancellationToken cancellationToken)
     {
         if (Interlocked.Exchange(ref _hold, null) is { } before)
@@ -76,7 +75,7 @@ internal sealed partial class LeaderLease(
 
         await guard.EnsureAsync(cancellationToken).ConfigureAwait(false);
         var lease = (early is null ? null : await early.ClaimAsync().ConfigureAwait(false)) ?? await store.GrantLeaseAsync(timing.TimeToLive, cancellationToken).ConfigureAwait(false);
-        var hold = new Hold(lease, new LeaderRecord(_node, timeline, Guid.CreateVersion7(time.GetUtcNow()).ToString("n")), lsn, !Enforced);
+        var hold = new Hold(lease, new LeaderRecord(_node, begins.Timeline, Guid.CreateVersion7(time.GetUtcNow()).ToString("n")), begins, !Enforced);
 
         // Before the key: from the moment it stands there the server may be told to accept writes. A deadline that is set already belongs to a term before,
         // under which the server may be running: until the new key is written, nothing else ends it in time.
@@ -112,7 +111,7 @@ internal sealed partial class LeaderLease(
                 hold.Since = time.GetTimestamp();
                 hold.Keeper = Task.Run(() => KeepAsync(hold), CancellationToken.None);
                 _hold = hold;
-                LogTaken(_node, timeline, commit.Revision);
+                LogTaken(_node, begins.Timeline, commit.Revision);
                 return true;
             }
         }
@@ -164,7 +163,7 @@ internal sealed partial class LeaderLease(
     /// <summary>
     /// Writes how far this leader has come, with <paramref name="operations"/>, in one transaction that a leader which was replaced cannot do. False when it was.
     /// </summary>
-    public async Task<bool> SayAsync(int timeline, Lsn? lsn, IReadOnlyList<StoreOperation> operations, CancellationToken cancellationToken)
+    public async Task<bool> SayAsync(Func<LastLeader, LastLeader> progress, IReadOnlyList<StoreOperation> operations, CancellationToken cancellationToken)
     {
         if (_hold is not { } hold)
         {
@@ -176,7 +175,7 @@ internal sealed partial class LeaderLease(
             guard.Arm(timing.KillAfter - time.GetElapsedTime(hold.Lease.RenewedAt));
         }
 
-        hold.Said = hold.Said with { Timeline = timeline, Lsn = lsn, Unguarded = !Enforced };
+        hold.Said = progress(hold.Said) with { Unguarded = !Enforced };
         var commit = await store.CommitAsync(
             [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
             [new StoreOperation.Put(StoreKeys.LastLeader, hold.Said.ToJson()), .. operations],
@@ -415,7 +414,7 @@ internal sealed partial class LeaderLease(
     private partial void LogReleased(string node, string why);
 
 #pragma warning disable CA1001 // Its token outlives it: others hold it.
-    private sealed class Hold(IStoreLease lease, LeaderRecord record, Lsn? lsn, bool unguarded)
+    private sealed class Hold(IStoreLease lease, LeaderRecord record, LastLeader begins, bool unguarded)
 #pragma warning restore CA1001
     {
         private readonly CancellationTokenSource _ended = new();
@@ -431,7 +430,7 @@ internal sealed partial class LeaderLease(
 
         public LeaderRecord Record { get; set; } = record;
 
-        public LastLeader Said { get; set; } = new(record.Node, record.Timeline, record.Term, lsn, Unguarded: unguarded);
+        public LastLeader Said { get; set; } = begins with { Term = record.Term, Unguarded = unguarded };
 
         /// <summary>True when the server is stopped in time if the lease is not renewed.</summary>
         public bool IsGuarded { get; set; } = !unguarded;

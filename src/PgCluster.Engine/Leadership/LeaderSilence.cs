@@ -25,6 +25,15 @@ internal sealed class LeaderSilence(TimeProvider time)
         }
     }
 
+    /// <summary>Forgets every heartbeat: the store's revisions have gone back.</summary>
+    public void Reset()
+    {
+        lock (_sync)
+        {
+            _revision = 0;
+        }
+    }
+
     /// <summary>How long until <paramref name="leader"/> has been silent for its whole lease; null when that cannot be counted, and only the store can end the lease.</summary>
     /// <param name="leader">The leader.</param>
     /// <param name="last">What it said; it must not have been read before <paramref name="leader"/>.</param>

@@ -51,7 +51,11 @@ internal abstract class AgentContext(
     public virtual NodeReport Describe(PostgresStatus status) =>
         new(self.Name, status, version, time.GetUtcNow()) { Address = new PrimaryAddress(self.Host, self.Port).ToHostAndPort(), Place = PlaceOf(machine, self) };
 
-    public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken) => Status = await server.ProbeAsync(cancellationToken).ConfigureAwait(false);
+    public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken) =>
+        Status = Complete(await server.ProbeAsync(cancellationToken).ConfigureAwait(false));
+
+    /// <summary>Adds to a probe what the agent knows beyond the server's own answer.</summary>
+    private protected virtual PostgresStatus Complete(PostgresStatus status) => status;
 
     /// <summary>Reads the store for a round, and ends the suspensions whose time is over.</summary>
     public async Task<ClusterState> ReadStateAsync(IReadOnlyList<string> moreKeys, CancellationToken cancellationToken)

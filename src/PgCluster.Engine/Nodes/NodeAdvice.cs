@@ -30,7 +30,7 @@ internal sealed class NodeAdvice
         var verdict = await ballot.AsGuarded().VoteAsync(
             _node.Config, (node, token) => node.Name == _node.Self.Name ? Task.FromResult(_node.Describe(situation.Server)) : _node.Peers.Node(node.Name).GetStatusAsync(token),
             lost.Node, _node.IsHealthy, _node.Time, cancellationToken).ConfigureAwait(false);
-        var why = situation.HoldsLease ? $"the observers agree that {lost.Node} is not healthy" : $"nobody leads since {lost.Left ?? $"the lease of {lost.Node} ended"}";
+        var why = situation.HoldsLease ? $"{lost.Node} is unfit to lead: {situation.Unfit}" : $"nobody leads since {lost.Left ?? $"the lease of {lost.Node} ended"}";
         var advice = verdict.Winner is { } winner ? $"{winner} would take over from {lost.Node}: {verdict.Evidence}" : $"nobody would take over from {lost.Node}: {verdict.Evidence}";
         if (await OperationHistory.AddOnceAsync(_node.Store, _node.History.Describe("advice", $"{why}; {advice}", lost.Node, verdict, began), about, cancellationToken).ConfigureAwait(false))
         {

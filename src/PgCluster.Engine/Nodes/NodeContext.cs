@@ -15,17 +15,22 @@ namespace PgCluster.Engine.Nodes;
 /// <summary>What the parts of an agent share where the agents manage the cluster: the leader lease, and what is remembered from round to round.</summary>
 internal sealed class NodeContext : AgentContext
 {
+    private const string Restoring = "is being restored (recovery.signal), and its agent leaves it alone until the recovery has ended";
+
     private readonly HealthWatch _consensus;
     private readonly ClusterMembership _membership;
+    private readonly WriteProbe _writes;
     private long _membersLogged;
     private ServerIntent _intent = new();
 
     public NodeContext(
-        NodeConfig self, ClusterMembership membership, IPostgresServer server, IClusterStore store, IClusterPeers peers, HealthWatch consensus, ILeaderGuard guard,
-        TimeProvider time, ILogger logger, string version, string machine)
+        NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store, IClusterPeers peers,
+        HealthWatch consensus, ILeaderGuard guard, TimeProvider time, ILogger logger, string version, string machine)
         : base(self, membership.Config, server, store, time, logger, version, machine)
     {
         (_membership, _consensus, Peers) = (membership, consensus, peers);
+        _writes = new WriteProbe(directory, Config.Health.FailoverTimeout / 2, time);
+        Records = new RecordAge(store);
         Guard = new NodeGuard(guard, logger);
         Contacts = new PoolerConnections(store, peers, Config, time);
         History = new NodeHistory(self.Name, Config.Name, store, time);
@@ -47,6 +52,12 @@ internal sealed class NodeContext : AgentContext
 
     /// <summary>How long the leader has been silent.</summary>
     public LeaderSilence Silence { get; }
+
+    /// <summary>Whether the leader's records in the store are current.</summary>
+    public RecordAge Records { get; }
+
+    /// <summary>True when the server has written WAL although it had gone back in time: only a base backup can repair it.</summary>
+    public bool HasRewrittenWal { get; set; }
 
     public ServerIntent Intent => Volatile.Read(ref _intent);
 
@@ -90,7 +101,7 @@ internal sealed class NodeContext : AgentContext
     {
         FoundRunning = FoundRunning == true,
         MembersRevision = _membership.Revision,
-        CannotLead = Guard.Obstacle,
+        CannotLead = Guard.Obstacle ?? _writes.Fault,
     };
 
     /// <summary>True while the nodes that this agent began with are the cluster's.</summary>
@@ -108,12 +119,17 @@ internal sealed class NodeContext : AgentContext
     }
 
     /// <summary>Refuses to do anything to a server that is not this cluster's to command.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.ForeignServer"/>, <see cref="Reason.NotInitialized"/>.</exception>
+    /// <exception cref="PgClusterException"><see cref="Reason.ForeignServer"/>, <see cref="Reason.NotInitialized"/>, <see cref="Reason.PlanStale"/>.</exception>
     public void RefuseUnlessOurs(PostgresStatus? status)
     {
         if (Cluster is { } cluster && cluster.IsForeign(status?.SystemIdentifier))
         {
             throw new PgClusterException(Reason.ForeignServer, Foreign(cluster, status!)) { Target = Self.Name };
+        }
+
+        if (status is { Restoring: true })
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{Self.Name} {Restoring}") { Target = Self.Name };
         }
 
         if (WaitsFor is { } why)
@@ -130,9 +146,19 @@ internal sealed class NodeContext : AgentContext
             (Intent.Inherit(value), value.FoundRunning, value.Cluster, value.LeaderlessSince, value.StrandedSince);
     }
 
+    /// <summary>A primary whose disk takes no write serves no client, whatever it answers.</summary>
+    private protected override PostgresStatus Complete(PostgresStatus status)
+    {
+        _writes.Follow(status);
+        return status is { Role: NodeRole.Primary, State: NodeState.Running or NodeState.Unknown, PostmasterPid: > 0 } && _writes.Fault is { } fault
+            ? status with { State = NodeState.Unknown, RefusesAgent = false, Evidence = fault }
+            : status;
+    }
+
     private PostgresStatus Judge(PostgresStatus status) =>
         Cluster is { } cluster && cluster.IsForeign(status.SystemIdentifier) ? status with { State = NodeState.Foreign, Evidence = $"{Foreign(cluster, status)}; {status.Evidence}" }
         : WaitsFor is { } why ? status with { Evidence = $"waits until the cluster is initialised: {why}; {status.Evidence}" }
+        : status.Restoring ? status with { Evidence = $"{Restoring}; {status.Evidence}" }
         : status.State != NodeState.Running && LastFailure is { } failure ? status with { Evidence = $"{status.Evidence}; tried last: {failure}" }
         : status;
 
@@ -153,6 +179,14 @@ internal sealed class NodeContext : AgentContext
         HealthState.Unhealthy => false,
         _ => null,
     };
+
+    /// <summary>True when the latest probes of too many observers did not reach this node, and another node may replace it.</summary>
+    public bool IsCutOff()
+    {
+        var verdict = _consensus.Now().Of(Self.Name);
+        var failed = verdict.Votes.Count(vote => vote.Fresh && !(vote.AgentAnswers && vote.PostgresAnswers));
+        return Lease.Enforced && failed > 0 && verdict.Votes.Count - failed < verdict.Needed;
+    }
 
     /// <summary>Whether the PostgreSQL of another node answers, asked directly, in a tenth of a lease.</summary>
     public async Task<bool> PostgresAnswersAsync(string name, CancellationToken cancellationToken)

@@ -2,7 +2,6 @@ using PgCluster.Engine.Election;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Membership;
-using PgCluster.Engine.Pooling;
 using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Synchronous;
@@ -15,6 +14,7 @@ internal sealed class NodeLeader
 {
     private readonly NodeContext _node;
     private readonly SynchronousStandbyLoop _synchronous;
+    private readonly PrimaryStartCheck _startCheck;
 
     // As it was last seen serving, and what commits waited for then: what a crash is judged by.
     private PostgresStatus? _lastAsPrimary;
@@ -23,47 +23,47 @@ internal sealed class NodeLeader
     // When this leader's server was started in place after a crash.
     private readonly List<long> _restarts = [];
 
-    // Begun when this leader's server died, and left to whoever takes over.
-    private PromotionPause? _pause;
-
-    // Nobody took over from a leader that stepped aside: it does not do so again before it has been well.
-    private bool _steppedAside;
+    // The start of the server, which lasts as long as its crash recovery, and what ends the wait for it.
+    private Task<string?> _start = Task.FromResult<string?>(null);
+    private Action? _endStart;
     private Task _stepDown = Task.CompletedTask;
 
-    public NodeLeader(NodeContext node, SynchronousStandbyLoop synchronous)
+    public NodeLeader(NodeContext node, SynchronousStandbyLoop synchronous, PrimaryStartCheck startCheck)
     {
-        _node = node;
-        _synchronous = synchronous;
+        (_node, _synchronous, _startCheck) = (node, synchronous, startCheck);
+        Pause = new LeaderPause(node);
         node.Lease.OnLost = (term, why) =>
         {
             // Where only the store cannot be reached, clients still come here.
-            BeginPause(term);
+            Pause.Begin(term);
             _stepDown = Task.Run(() => StepDownAsync(why, term), CancellationToken.None);
         };
     }
 
+    public LeaderPause Pause { get; }
+
     /// <summary>What is still being done because the lease was lost.</summary>
     public Task SteppingDown => _stepDown;
 
-    /// <summary>Takes the leadership for a server that is, or was, the primary. False when another node has it, or the store has changed meanwhile.</summary>
+    private TimeSpan StopBudget => new LeaderTiming(_node.Config.Leader.Ttl).StopBudget;
+
+    /// <summary>Takes the leadership for a server that is, or was, the primary. False when another node has it, the store has changed, or the server lacks WAL.</summary>
     public async Task<bool> LeadAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
         var ballot = await ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
 
         // Read again: whoever has led since the look that brought this about has what this server may lack.
         var now = new NodeSituation(_node.Self.Name, status) { Cluster = ballot.State.Cluster, Leader = ballot.State.Leader, LastLeader = ballot.LastLeader, Decision = ballot.State.Operation };
-        if (now.IsForeign || now.AnotherOutranks)
+        if (now.IsForeign || now.AnotherOutranks || (status is { Role: NodeRole.Primary, PostmasterPid: 0 }
+            && await _startCheck.CompareWithStoreAsync(status, ballot.LastLeader, cancellationToken).ConfigureAwait(false) is not null))
         {
             return false;
         }
 
         // With the leadership, not after it: from a leader that dies before its first word nobody could take over.
         var policy = status.State == NodeState.Running && status.Role == NodeRole.Primary ? _synchronous.Look(status, ballot.State.Synchronous).Record : null;
-
-        // pg_control of a server that crashed may still be on the timeline before its last promotion.
-        var timeline = ballot.LastLeader is { } last && last.Node == _node.Self.Name ? Math.Max(last.Timeline, status.Timeline) : status.Timeline;
         return await _node.Lease.TakeAsync(
-            ballot.State[StoreKeys.Leader], timeline, status.Lsn, ballot.Unchanged,
+            ballot.State[StoreKeys.Leader], LastLeader.Resumed(_node.Self.Name, status.Timeline, status.Lsn, ballot.LastLeader), ballot.Unchanged,
             [.. Identify(ballot.State.Cluster, status), .. policy is null ? (IReadOnlyList<StoreOperation>)[] : [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())]],
             early: null, cancellationToken).ConfigureAwait(false);
     }
@@ -73,20 +73,34 @@ internal sealed class NodeLeader
         ? [new StoreOperation.Put(StoreKeys.Cluster, new ClusterIdentity(system, _node.Config.Name, _node.Time.GetUtcNow(), $"agent of {_node.Self.Name}").ToJson())]
         : [];
 
-    /// <summary>This node leads and its server is gone: somebody else takes over at once, or the server comes back in place. Clients wait meanwhile.</summary>
+    /// <summary>No node leads, and the stopped server was the last primary: takes the leadership and starts the server.</summary>
+    public async Task LeadAgainAsync(NodeSituation situation, CancellationToken cancellationToken)
+    {
+        var isOutdated = _node.Records.IsOutdated;
+        if (await LeadAsync(situation.Server, cancellationToken).ConfigureAwait(false)
+            && !await FindLostWalAsync(situation, situation.Starting || isOutdated, cancellationToken).ConfigureAwait(false))
+        {
+            await StartInRoundAsync(null, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>This node leads and its server is gone: a standby takes over at once, or the server is started in place. Clients wait meanwhile.</summary>
     public async Task RecoverAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
-        if (!_node.Lease.IsHeld && !await LeadAsync(situation.Server, cancellationToken).ConfigureAwait(false))
+        if (!_start.IsCompleted || (!_node.Lease.IsHeld && !await LeadAsync(situation.Server, cancellationToken).ConfigureAwait(false)))
         {
             return;
         }
 
-        var began = _node.History.Now;
-        BeginPauseUnlessBegun();
-        var policy = await _node.Store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false);
-        if (ReleasesLeadership(policy))
+        Pause.BeginUnlessBegun();
+        if (ReleasesLeadership(await _node.Store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false)))
         {
-            await KillAndReleaseAsync(situation.Server, cancellationToken).ConfigureAwait(false);
+            await KillAndReleaseAsync($"PostgreSQL ended: {situation.Server.Evidence}", cancellationToken).ConfigureAwait(false);
+            return;
+        }
+
+        if (await FindLostWalAsync(situation, situation.Starting, cancellationToken).ConfigureAwait(false))
+        {
             return;
         }
 
@@ -95,116 +109,75 @@ internal sealed class NodeLeader
             _restarts.Add(_node.Time.GetTimestamp());
         }
 
-        if (await StartAsLeaderAsync(cancellationToken).ConfigureAwait(false) is null)
-        {
-            _node.History.Add(_node.History.Describe("recover", $"PostgreSQL of {_node.Self.Name}, which leads, was down and was started again in place: {situation.Server.Evidence}", began) with
-            {
-                OldPrimary = _node.Self.Name,
-                NewPrimary = _node.Self.Name,
-            });
-        }
-
-        await EndPauseAsync(cancellationToken).ConfigureAwait(false);
+        await StartInRoundAsync($"PostgreSQL of {_node.Self.Name}, which leads, was down and was started again in place: {situation.Server.Evidence}", cancellationToken)
+            .ConfigureAwait(false);
     }
 
     /// <summary>
-    /// The same right after a crash, by what the look before it has found: clients wait, and the store has nothing new to say to a leader that holds its lease. False when it
-    /// takes a look to decide; nothing has been done then.
+    /// The same right after a crash, by what the previous round has found: clients wait, and the store has nothing new to say to a
+    /// leader that holds its lease. False when it takes a whole round to decide; nothing has been done then.
     /// </summary>
     public async Task<bool> ReleaseAtOnceAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
-        var isClear = status is { Role: NodeRole.Primary, State: NodeState.Crashed } && _lastAsPrimary is not null && !_node.Intent.StoppedByAgent
+        // When a backend is killed, the postmaster stays and runs crash recovery.
+        var hasCrashed = status.State == NodeState.Crashed
+            || (status is { State: NodeState.Starting, ShuttingDown: false } && status.PostmasterPid == _lastAsPrimary?.PostmasterPid);
+        var isClear = hasCrashed && status.Role == NodeRole.Primary && _lastAsPrimary is not null && !_node.Intent.StoppedByAgent && _start.IsCompleted
             && _node.Lease is { IsHeld: true, Enforced: true } && ReleasesLeadership(_lastPolicy);
         if (isClear)
         {
-            BeginPauseUnlessBegun();
-            await KillAndReleaseAsync(status, cancellationToken).ConfigureAwait(false);
+            Pause.BeginUnlessBegun();
+            var what = status.State == NodeState.Crashed ? "PostgreSQL ended" : "a process of PostgreSQL crashed";
+            await KillAndReleaseAsync($"{what}: {status.Evidence}", cancellationToken).ConfigureAwait(false);
         }
 
         return isClear;
     }
 
-    private bool ReleasesLeadership(SynchronousPolicyRecord? policy) =>
-        CrashRule.ReleasesLeadership(_node.Config, _node.Self, policy, _lastAsPrimary, _restarts.Select(restart => _node.Time.GetElapsedTime(restart)));
-
-    /// <summary>As a rule the end of the postmaster has been seen before the look that finds it gone, and the pause begun then.</summary>
-    private void BeginPauseUnlessBegun()
-    {
-        if (_pause is null)
-        {
-            BeginPause(_node.Lease.Term!);
-        }
-    }
-
-    private async Task KillAndReleaseAsync(PostgresStatus status, CancellationToken cancellationToken)
-    {
-        // Backends outlive their postmaster for a moment, and may commit in it.
-        await _node.Server.KillAsync(cancellationToken).ConfigureAwait(false);
-        _node.LeaderlessSince = _node.Time.GetTimestamp();
-        await _node.Lease.ReleaseAsync($"PostgreSQL ended: {status.Evidence}", cancellationToken).ConfigureAwait(false);
-    }
-
     /// <summary>
-    /// Starts the server as the primary it was, within the budget for that; steps down when it does not come back, and returns why. Null when it has come back.
+    /// Starts the server and waits a moment for it. The loop must not wait for a long crash recovery: <see cref="LeaderFitness"/> decides
+    /// in each round whether a standby should take over instead.
     /// </summary>
-    public async Task<string?> StartAsLeaderAsync(CancellationToken cancellationToken)
+    /// <param name="recovery">What the history says once the server is up; null for nothing.</param>
+    public Task StartInRoundAsync(string? recovery, CancellationToken cancellationToken)
     {
-        NodeLog.StartingServer(_node.Logger, NodeRole.Primary);
-        using var budget = new CancellationTokenSource(_node.Config.Failover.RestartTimeout, _node.Time);
-        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, budget.Token, _node.Lease.Token);
-        try
-        {
-            await _node.Server.StartAsync(linked.Token).ConfigureAwait(false);
-            _node.Intend(i => i.Started());
-            _node.Wake();
-            return null;
-        }
-        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
-        {
-            await StepDownAsync($"PostgreSQL did not come back in place: {e.Message}").ConfigureAwait(false);
-            return e.Message;
-        }
+        _start = _start.IsCompleted ? StartAsync(recovery, cancellationToken) : _start;
+        return Task.WhenAny(_start, Task.Delay(_node.Config.Agent.ProbeInterval * 2, _node.Time, cancellationToken));
     }
 
-    /// <summary>Starts the server that this agent has stopped for a restart; it leads all the while. Returns as <see cref="StartAsLeaderAsync"/>.</summary>
-    public Task<string?> ComeBackAsync()
+    /// <summary>Starts the server that this agent has stopped for a restart; it leads all the while. Returns why it is not up; null when it is.</summary>
+    public async Task<string?> ComeBackAsync()
     {
         // Its standbys need a while to find it again: commits wait for them as for those of a new leader.
         _synchronous.ExpectStandbys();
-        return StartAsLeaderAsync(CancellationToken.None);
-    }
-
-    /// <summary>Lets clients wait for whoever leads after this term.</summary>
-    public PromotionPause BeginPause(string term) => _pause = _node.BeginPause(term);
-
-    /// <summary>Forgets a pause of this node's: the takeover that is under way has its own, of the same id.</summary>
-    public void LeavePause() => _pause = null;
-
-    /// <summary>Lets them go on: the server has come back in place.</summary>
-    public async Task EndPauseAsync(CancellationToken cancellationToken)
-    {
-        if (Interlocked.Exchange(ref _pause, null) is { } pause)
+        var timeout = _node.Config.Failover.RestartTimeout;
+        try
         {
-            await pause.EndAsync(null, cancellationToken).ConfigureAwait(false);
+            return await (_start = StartAsync(null, CancellationToken.None)).WaitAsync(timeout, _node.Time).ConfigureAwait(false);
+        }
+        catch (TimeoutException)
+        {
+            return $"PostgreSQL is still starting after {DurationText.Format(timeout)} (failover.restart_timeout)";
         }
     }
 
-    /// <summary>Stops the server because this node must not lead: politely within the budget, else by killing it; then gives the leadership back.</summary>
+    /// <summary>Stops the server because this node must not lead: by a fast shutdown if that is quick, else by a kill. Then releases the leadership.</summary>
     /// <param name="why">What others are told.</param>
     /// <param name="term">The term that ends; a later one, taken meanwhile, is left alone. Null for whatever term there is.</param>
     public async Task StepDownAsync(string why, string? term = null)
     {
+        Interlocked.Exchange(ref _endStart, null)?.Invoke();
         NodeLog.SteppingDown(_node.Logger, why);
         _node.Intend(i => i.Stop());
         var (began, how) = (_node.History.Now, "stopped");
-        using var budget = new CancellationTokenSource(new LeaderTiming(_node.Config.Leader.Ttl).StopBudget, _node.Time);
+        using var budget = new CancellationTokenSource(StopBudget, _node.Time);
         try
         {
             await _node.Server.StopAsync(ShutdownMode.Fast, budget.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
-            await _node.Server.KillAsync(CancellationToken.None).ConfigureAwait(false);
+            await KillAsync().ConfigureAwait(false);
             how = "killed, because it did not stop in time";
         }
 
@@ -222,6 +195,19 @@ internal sealed class NodeLeader
         }
 
         _node.Wake();
+    }
+
+    /// <summary>Stops a server that serves no clients, so that a standby takes over.</summary>
+    public Task StepAsideAsync(NodeSituation situation)
+    {
+        if (situation.IsBeingFenced)
+        {
+            // The operation pauses and resumes the poolers itself.
+            return StepDownAsync($"an operator forces a failover: {situation.Server.Evidence}");
+        }
+
+        Pause.Begin(_node.Lease.Term!);
+        return StepDownAsync(situation.Unfit!);
     }
 
     /// <summary>
@@ -251,30 +237,101 @@ internal sealed class NodeLeader
     public async Task SpeakAsync(PostgresStatus status, SynchronousPolicyRecord? recorded, CancellationToken cancellationToken)
     {
         (_lastAsPrimary, _lastPolicy) = (status, recorded);
+        await Pause.EndIfServingAsync(status, cancellationToken).ConfigureAwait(false);
         var step = _synchronous.Look(status, recorded);
         StoreOperation[] operations = [.. step.Record is { } policy ? [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())] : Array.Empty<StoreOperation>(), .. Identify(_node.Cluster, status)];
-        if (!await _node.Lease.SayAsync(status.Timeline, status.Lsn, operations, cancellationToken).ConfigureAwait(false)
+        if (!await _node.Lease.SayAsync(said => Progress(said, status), operations, cancellationToken).ConfigureAwait(false)
             || await _synchronous.EnforceAsync(step, cancellationToken).ConfigureAwait(false))
         {
             _node.Wake();
         }
     }
 
-    /// <summary>Stops this server, whose node is not well, so that another one leads; clients wait meanwhile.</summary>
-    public Task StepAsideAsync()
+    private LastLeader Progress(LastLeader said, PostgresStatus status) => said with
     {
-        _steppedAside = true;
-        BeginPause(_node.Lease.Term!);
-        return StepDownAsync("the observers agree that this node is not healthy");
+        Timeline = status.Timeline,
+        Lsn = status.Lsn,
+        Flushed = status.FlushLsn,
+        Replicated = CommitQuorum.Replicated(_node.Self.Name, status, [.. _node.Config.Nodes.Select(n => n.Name)])
+            ?? (said.Timeline == status.Timeline ? said.Replicated : null),
+        DurabilityGaps = status.DurabilityGaps is { Count: > 0 } gaps ? gaps : null,
+    };
+
+    private bool ReleasesLeadership(SynchronousPolicyRecord? policy) =>
+        CrashRule.ReleasesLeadership(_node.Config, _node.Self, policy, _lastAsPrimary, _restarts.Select(restart => _node.Time.GetElapsedTime(restart)));
+
+    /// <summary>True, and the leadership is released, when the stopped server lacks WAL. The lease keeps elections off while this is found out.</summary>
+    /// <param name="askPeers">True when neither this agent nor the store may know what has happened since the server ran.</param>
+    private async Task<bool> FindLostWalAsync(NodeSituation situation, bool askPeers, CancellationToken cancellationToken)
+    {
+        var objection = askPeers
+            ? await _startCheck.CompareWithPeersAsync(situation.Server, situation.LastLeader, cancellationToken).ConfigureAwait(false)
+            : await _startCheck.CompareWithStoreAsync(situation.Server, situation.LastLeader, cancellationToken).ConfigureAwait(false);
+        if (objection is not null)
+        {
+            await KillAndReleaseAsync(objection, cancellationToken).ConfigureAwait(false);
+        }
+
+        return objection is not null;
     }
 
-    /// <summary>True when the observers agree that this leader is not well, and another node is which may lead.</summary>
-    public bool AnotherIsBetter()
+    private async Task<string?> StartAsync(string? recovery, CancellationToken cancellationToken)
     {
-        var well = _node.IsHealthy(_node.Self.Name);
-        _steppedAside &= well != true;
+        NodeLog.StartingServer(_node.Logger, NodeRole.Primary);
+        var began = _node.History.Now;
 
-        var anotherIsWell = _node.Config.Nodes.Any(n => n.Name != _node.Self.Name && !n.NoFailover && !_node.IsSuspended(n.Name) && _node.IsHealthy(n.Name) == true);
-        return !_steppedAside && StepAsideRule.MakesWay(well, anotherIsWell, _node.Lease.HeldFor, _node.Config.Health);
+        // Not disposed: a step-down may cancel it at any moment, and it holds no timer.
+        var end = new CancellationTokenSource();
+        _endStart = end.Cancel;
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, end.Token, _node.Lease.Token);
+        try
+        {
+            await _node.Server.StartAsync(linked.Token).ConfigureAwait(false);
+            _node.Intend(i => i.Started());
+            if (recovery is not null)
+            {
+                _node.History.Add(_node.History.Describe("recover", recovery, began) with { OldPrimary = _node.Self.Name, NewPrimary = _node.Self.Name });
+            }
+
+            await Pause.EndAsync(cancellationToken).ConfigureAwait(false);
+            return null;
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException or IOException or UnauthorizedAccessException)
+        {
+            // An agent that ends leaves the server to its successor, and a step-down that is under way stops it.
+            if (!cancellationToken.IsCancellationRequested && !end.IsCancellationRequested)
+            {
+                await StepDownAsync($"PostgreSQL did not come back in place: {e.Message}").ConfigureAwait(false);
+                await Pause.EndAsync(cancellationToken).ConfigureAwait(false);
+            }
+
+            return e.Message;
+        }
+        finally
+        {
+            _node.Wake();
+        }
+    }
+
+    private async Task KillAndReleaseAsync(string why, CancellationToken cancellationToken)
+    {
+        // Backends outlive their postmaster for a moment, and may commit in it.
+        await KillAsync().ConfigureAwait(false);
+        _node.LeaderlessSince = _node.Time.GetTimestamp();
+        await _node.Lease.ReleaseAsync(why, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>A killed process that waits for a hung disk does not exit, but it never runs again either.</summary>
+    private async Task KillAsync()
+    {
+        using var budget = new CancellationTokenSource(StopBudget, _node.Time);
+        try
+        {
+            await _node.Server.KillAsync(budget.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            NodeLog.KillPending(_node.Logger);
+        }
     }
 }

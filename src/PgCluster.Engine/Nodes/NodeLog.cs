@@ -89,6 +89,18 @@ internal static partial class NodeLog
     [LoggerMessage(2037, LogLevel.Warning, "This node did not come back as a standby of {Primary} by {Method}: tried again in {Seconds} s at the earliest, by Repair-PgClusterNode at once")]
     public static partial void RejoinFailed(ILogger logger, string primary, Rejoin.RejoinMethod method, double seconds);
 
+    [LoggerMessage(2070, LogLevel.Error, "{Why}")]
+    public static partial void StartRefused(ILogger logger, string why);
+
+    [LoggerMessage(2071, LogLevel.Warning, "etcd has gone back in time. Until a leader has written its records again, an election needs the vote of every node")]
+    public static partial void StoreWentBack(ILogger logger);
+
+    [LoggerMessage(2072, LogLevel.Warning, "Fetching the WAL up to {Position} from {Source} before the promotion")]
+    public static partial void FetchingWal(ILogger logger, Failover.WalPosition position, string source);
+
+    [LoggerMessage(2073, LogLevel.Warning, "Processes of PostgreSQL have received SIGKILL but have not exited. They are probably waiting for a disk")]
+    public static partial void KillPending(ILogger logger);
+
     [LoggerMessage(2015, LogLevel.Error, "This look ended with an error that nobody foresaw")]
     public static partial void Defect(ILogger logger, Exception exception);
 

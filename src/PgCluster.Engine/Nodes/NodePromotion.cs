@@ -46,7 +46,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
 
             var began = _node.Time.GetUtcNow();
             var clock = _node.Time.GetTimestamp();
-            var ballot = new ElectionBallot(state);
+            var ballot = new ElectionBallot(state) { RecordsAreOutdated = _node.Records.IsOutdated };
             if (ballot.State.IsSuspended || ballot.LastLeader is not { } lost || !lost.MayBeReplacedBy(_node.Self.Name)
                 || (ballot.State.Leader is { } silent && _node.Silence.UntilKilled(silent, lost, ballot.State.Heartbeat) != TimeSpan.Zero))
             {
@@ -67,6 +67,13 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
 
                 // The winner needs a moment, and asking again and again would only cost it time.
                 await Task.Delay(BetweenElections, _node.Time, cancellationToken).ConfigureAwait(false);
+                return;
+            }
+
+            if (verdict.Source is { } source)
+            {
+                // The next round holds another election, in which this node has the most WAL.
+                await new WalFetch(_node).RunAsync(source.Name, source.Vote!, cancellationToken).ConfigureAwait(false);
                 return;
             }
 
@@ -104,8 +111,9 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
 
             using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
             var before = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
-            return before is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming }
-                && await TakeOverAsync(ballot, leader, decided with { Timeline = before.Timeline + 1 }, before, ballot.State.Unchanged(StoreKeys.LeaderHeartbeat), lease, cancellationToken).ConfigureAwait(false)
+            return CommitQuorum.IsStandby(before)
+                && await TakeOverAsync(ballot, leader, decided with { Timeline = before.Timeline + 1 }, before, WalPosition.Of(before),
+                    ballot.State.Unchanged(StoreKeys.LeaderHeartbeat), lease, cancellationToken).ConfigureAwait(false)
                 ? await PromoteAndPublishAsync(decided, before).ConfigureAwait(false)
                 : null;
         }
@@ -244,7 +252,12 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
     {
         var lease = _node.Lease.AskEarly(cancellationToken);
         await using var unclaimed = lease.ConfigureAwait(false);
-        var ballot = await ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
+
+        // The caller's probe may be from before the old primary's last WAL, and the position of the fork goes on record.
+        var probe = _node.Server.ProbeAsync(cancellationToken);
+        var read = ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken);
+        await Task.WhenAll(probe, read).ConfigureAwait(false);
+        var (current, ballot) = (await probe.ConfigureAwait(false), await read.ConfigureAwait(false));
         if (ballot.State.Operation is not { } running || running.Id != operation.Id)
         {
             throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} is no longer the cluster's current one") { Target = _node.Self.Name };
@@ -270,20 +283,24 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
 
         var decided = running with { State = DecisionState.Promoted, Timeline = before.Timeline + 1 };
         return await TakeOverAsync(
-            ballot, ballot.State[StoreKeys.Leader], decided, before, new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision), lease, cancellationToken).ConfigureAwait(false)
+            ballot, ballot.State[StoreKeys.Leader], decided, before, CommitQuorum.IsStandby(current) ? WalPosition.Of(current) : null,
+            new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision), lease, cancellationToken).ConfigureAwait(false)
             ? decided
             : throw new PgClusterException(Reason.LockLost, $"operation {operation.Id} may not be decided by this caller any more: the lock is not its own");
     }
 
     /// <summary>Takes the leadership for a server that is going to be promoted.</summary>
+    /// <param name="fork">Where the server's WAL ends; null when that is unknown.</param>
     private async Task<bool> TakeOverAsync(
-        ElectionBallot ballot, StoreEntry? leader, OperationDecision decided, PostgresStatus before, StoreCondition condition, EarlyLease lease, CancellationToken cancellationToken)
+        ElectionBallot ballot, StoreEntry? leader, OperationDecision decided, PostgresStatus before, WalPosition? fork, StoreCondition condition,
+        EarlyLease lease, CancellationToken cancellationToken)
     {
-        // A commit may be found under the old policy or the new one until the standbys of the new one have been seen to have everything.
+        // The earlier policies stay on record for standbys that have yet to reach the fork.
         var own = await synchronous.PrepareAsync(before, ballot, cancellationToken).ConfigureAwait(false);
-        var policy = own.Of(_node.Self.Name, decided.Timeline).Before(ballot.State.Synchronous ?? SynchronousPolicyRecord.Parse(ballot.LastLeader?.Node ?? "", 0, ""));
+        var earlier = ballot.State.Synchronous ?? SynchronousList.None.Of(ballot.LastLeader?.Node ?? "", 0);
+        var policy = own.Of(_node.Self.Name, decided.Timeline).Before(fork is null ? earlier : earlier.EndedAt(fork));
         return await _node.Lease.TakeAsync(
-            leader, decided.Timeline, before.Lsn,
+            leader, LastLeader.Promoted(_node.Self.Name, decided.Timeline, fork?.Lsn ?? before.Lsn, ballot.LastLeader),
             [.. ballot.Unchanged, condition],
             [new StoreOperation.Put(StoreKeys.Operation, decided.ToJson()), new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson()), .. _leader.Identify(ballot.State.Cluster, before)],
             lease, cancellationToken).ConfigureAwait(false);
@@ -309,7 +326,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
 
         // One write and no look first: clients wait for it. Its report goes with it, so that standbys which see the key find the node to be a primary.
         var now = _node.Status = before with { Role = NodeRole.Primary, State = NodeState.Running, Timeline = timeline, ReplayLsn = null, UpstreamAddress = null };
-        _leader.LeavePause();
+        _leader.Pause.Leave();
         var published = await _node.Store.CommitAsync(
             [],
             [

@@ -15,6 +15,13 @@ internal sealed class NodeRejoin(NodeContext node)
     // When a standby that served reads was stopped for a new copy in vain; 0 for never.
     private long _copyFailedAt;
 
+    // The latest term in which this server streamed from the leader.
+    private string? _streamedIn;
+
+    /// <summary>Notes that the server streams from the leader: a timeline that it begins later in this term was never the cluster's.</summary>
+    public void NoteStreaming(NodeSituation situation, UpstreamAddress leader) =>
+        _streamedIn = situation.Server.UpstreamAddress == NodeContext.TextOf(leader) ? situation.Leader!.Term : _streamedIn;
+
     /// <summary>Brings the server back as a standby of the leader: it follows, or what only it has is taken back, or it starts from a new copy.</summary>
     public async Task RunAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
@@ -26,15 +33,17 @@ internal sealed class NodeRejoin(NodeContext node)
         var began = node.History.Now;
         var leader = node.LeaderOf(situation);
         var rules = node.Config.Rejoin;
-        var plan = RejoinRule.Decide(
+        var plan = RejoinRule.DecideForAgent(
             await node.Server.InspectAsync(leader, cancellationToken).ConfigureAwait(false),
-            new RejoinOptions { AllowRewind = rules.Rewind, AllowClone = rules.BaseBackup, KeepCopy = rules.KeepCopy });
+            new RejoinOptions { AllowRewind = rules.Rewind, AllowClone = rules.BaseBackup, KeepCopy = rules.KeepCopy },
+            _streamedIn == situation.Leader.Term ? int.MaxValue : situation.LastLeader?.ReplacedTimeline ?? 0,
+            node.HasRewrittenWal);
         node.StrandedSince = 0;
         if (plan.Method == RejoinMethod.Impossible)
         {
             NodeLog.NeedsRepair(node.Logger, leader.Name, plan.Why);
             node.LastFailure = $"it cannot replicate from {leader.Name}: {plan.Why}";
-            Record(plan, plan.Method, situation.Leader!, began);
+            Record(plan, new RejoinOutcome(plan.Method, null), situation.Leader!, began);
             return;
         }
 
@@ -61,7 +70,7 @@ internal sealed class NodeRejoin(NodeContext node)
         // A standby that streams again as before is no news.
         if (outcome.Method != RejoinMethod.Follow || situation.Server.Role == NodeRole.Primary)
         {
-            Record(plan, outcome.Method, situation.Leader!, began);
+            Record(plan, outcome, situation.Leader!, began);
         }
     }
 
@@ -108,6 +117,7 @@ internal sealed class NodeRejoin(NodeContext node)
         var outcome = await ComeBackUnlessReplacedAsync(plan, leader, mayClone, cancellationToken).ConfigureAwait(false);
         _pause.End();
         node.LastFailure = null;
+        node.HasRewrittenWal = false;
         node.StrandedSince = 0;
         node.Intend(i => i.Started());
         node.Wake();
@@ -186,12 +196,13 @@ internal sealed class NodeRejoin(NodeContext node)
         return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory);
     }
 
-    private void Record(RejoinPlan plan, RejoinMethod method, LeaderRecord leader, (DateTimeOffset At, long Clock) began)
+    private void Record(RejoinPlan plan, RejoinOutcome outcome, LeaderRecord leader, (DateTimeOffset At, long Clock) began)
     {
+        var (method, kept) = (outcome.Method, outcome.KeptDirectory is { } directory ? $"; what was discarded is kept in {directory}" : "");
         var loss = method is RejoinMethod.Rewind or RejoinMethod.Clone
             ? string.Create(CultureInfo.InvariantCulture, $"; {plan.DiscardedBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes of its WAL were given up")
             : "";
-        var report = node.History.Describe("rejoin", $"{node.Self.Name} {plan.Why}{loss}", began);
+        var report = node.History.Describe("rejoin", $"{node.Self.Name} {plan.Why}{loss}{kept}", began);
         report = report with
         {
             Outcome = method == RejoinMethod.Impossible ? OperationOutcome.NeedsOperator : OperationOutcome.Succeeded,

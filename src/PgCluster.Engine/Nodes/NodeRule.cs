@@ -47,7 +47,7 @@ internal enum NodeAction
     /// <summary>Stop it: another node leads.</summary>
     Fence,
 
-    /// <summary>Stop it and let somebody else lead: the observers agree that this node is not well.</summary>
+    /// <summary>Stop it and release the leadership: it serves no clients, and a standby can replace it.</summary>
     StepAside,
 
     /// <summary>End an operation that nobody carries on: its lock is gone and it was not decided.</summary>
@@ -58,6 +58,12 @@ internal enum NodeAction
 
     /// <summary>Leave it alone: its data directory is of another cluster.</summary>
     LeaveAlone,
+
+    /// <summary>Stop it: it runs as a primary with less WAL than it had before.</summary>
+    FenceOutdated,
+
+    /// <summary>Start a server that an operator has restored, under the leader lease.</summary>
+    StartRestore,
 
     /// <summary>Leave it alone for now: the cluster is not initialised.</summary>
     Wait,
@@ -109,8 +115,8 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>True when the agent itself stopped the server, because this node must not lead.</summary>
     public bool StoppedByAgent { get; init; }
 
-    /// <summary>True when the observers agree that this node is not well, that another one is which may lead, and no leader has changed just now.</summary>
-    public bool AnotherIsBetter { get; init; }
+    /// <summary>Why this leader should make way for a standby that can be elected; null when it should not.</summary>
+    public string? Unfit { get; init; }
 
     /// <summary>True when this standby has streamed from nobody for so long that there has to be more to it than a moment's trouble.</summary>
     public bool Stranded { get; init; }
@@ -139,6 +145,12 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>True while an operation is under way: it decides who streams from whom.</summary>
     public bool OperationRuns => Locked && Decision is { State: DecisionState.Running };
 
+    /// <summary>True while an operator forces a failover away from a leader that serves no clients. The operator has chosen its successor.</summary>
+    public bool OperationFences => OperationRuns && Decision is { Fences: true };
+
+    /// <summary>True while that leader is this node.</summary>
+    public bool IsBeingFenced => OperationFences && Decision!.From == Self;
+
     /// <summary>True when the store or the history names another node than this one, on a timeline that this server cannot outrank.</summary>
     public bool AnotherOutranks =>
         (Leader is { } leader && leader.Node != Self)
@@ -157,6 +169,8 @@ internal static class NodeRule
     public static NodeAction Decide(NodeSituation s) =>
         s.IsForeign ? NodeAction.LeaveAlone
         : !s.IsInitialized && !s.MayBegin ? NodeAction.Wait
+        : s.Server.Restoring ? BeingRestored(s)
+        : s.HoldsLease && (s.Server.State is NodeState.Starting or NodeState.Unknown || s.Server.Role == NodeRole.Standby) && SilentLeader(s) is { } action ? action
         : s.Server.Data == DataDirectoryState.Empty ? Empty(s)
         : OfThisCluster(s);
 
@@ -166,17 +180,39 @@ internal static class NodeRule
         { State: NodeState.Stopped or NodeState.Crashed, Role: NodeRole.Primary } => PrimaryThatIsDown(s),
         { State: NodeState.Running or NodeState.NotStreaming, Role: NodeRole.Standby } => RunningStandby(s),
         { State: NodeState.Stopped or NodeState.Crashed, Role: NodeRole.Standby } => StandbyThatIsDown(s),
+        { State: NodeState.Starting or NodeState.Unknown, Role: NodeRole.Primary, PostmasterPid: > 0 } => SilentPrimary(s),
         _ => NodeAction.None,
     };
+
+    /// <summary>The last leader keeps the lease during its restore, or the standbys would elect one of themselves and undo it.</summary>
+    private static NodeAction BeingRestored(NodeSituation s) =>
+        s.HoldsLease ? (s.StoppedByAgent && s.Server.PostmasterPid == 0 ? NodeAction.StartRestore : NodeAction.None)
+        : s.LastLeader?.Node == s.Self && (s.Leader?.Node ?? s.Self) == s.Self ? NodeAction.Lead
+        : NodeAction.None;
+
+    private static NodeAction? SilentLeader(NodeSituation s) => s.IsBeingFenced ? NodeAction.StepAside : MakeWay(s);
+
+    private static NodeAction? MakeWay(NodeSituation s) =>
+        s.Unfit is null || s.Mode == FailoverMode.Manual || s.Suspended ? null
+        : s.Mode == FailoverMode.Advice ? NodeAction.Advise
+        : NodeAction.StepAside;
+
+    /// <summary>It may accept writes at any moment. An agent that is restarted during a long recovery takes the lease up again.</summary>
+    private static NodeAction SilentPrimary(NodeSituation s) =>
+        s.Leader is not { } leader ? NodeAction.None
+        : leader.Node != s.Self ? NodeAction.Fence
+        : s.HoldsLease ? NodeAction.None
+        : NodeAction.Lead;
 
     private static NodeAction Empty(NodeSituation s) =>
         s.LeaderIsPrimary && !s.OperationRuns && !s.Suspended ? NodeAction.Rejoin : NodeAction.None;
 
     private static NodeAction RunningPrimary(NodeSituation s) =>
         s.AnotherOutranks ? NodeAction.Fence
+        : PrimaryStartRule.HasGoneBack(s.Self, s.Server, s.LastLeader) ? NodeAction.FenceOutdated
         : !s.HoldsLease || s.Leader is null ? NodeAction.Lead
         : s.PublishedNode != s.Self ? NodeAction.Publish
-        : s.AnotherIsBetter && s.Mode != FailoverMode.Manual && !s.Suspended && !s.Locked ? (s.Mode == FailoverMode.Advice ? NodeAction.Advise : NodeAction.StepAside)
+        : !s.Locked && MakeWay(s) is { } action ? action
         : !s.Locked && s.Decision is { State: DecisionState.Running } d && d.From == s.Self ? NodeAction.Abandon
         : NodeAction.None;
 
@@ -187,7 +223,7 @@ internal static class NodeRule
         return s.AnotherOutranks ? (mayStart && s.LeaderIsPrimary ? NodeAction.Rejoin : NodeAction.None)
             : s.Starting && s.Decision is { State: DecisionState.Running } d && d.From == s.Self ? NodeAction.Settle
             : s.HoldsLease ? (mayStart ? NodeAction.Recover : s.Suspended ? NodeAction.None : NodeAction.ReleaseLeadership)
-            : !mayStart ? NodeAction.None
+            : !mayStart || s.IsBeingFenced ? NodeAction.None
             : s.Leader is not null ? NodeAction.Recover
             : s.Starting || s.OthersHadTheirChance ? NodeAction.LeadAgain
             : NodeAction.None;
@@ -195,9 +231,12 @@ internal static class NodeRule
 
     private static NodeAction RunningStandby(NodeSituation s) => s.Leader switch
     {
-        { } leader when leader.Node == s.Self => NodeAction.FinishTakeover,
+        // The key proves an election only for a timeline that this server has yet to begin: etcd or the disk may have gone back.
+        { } leader when leader.Node == s.Self => leader.Timeline > s.Server.Timeline && s.LastLeader?.Flushed is null ? NodeAction.FinishTakeover
+            : s.HoldsLease ? NodeAction.ReleaseLeadership
+            : NodeAction.None,
         { } => !s.LeaderStreams || s.OperationRuns ? NodeAction.None : s.Stranded && s.LeaderIsPrimary ? NodeAction.Rejoin : NodeAction.Follow,
-        null => s.Mode == FailoverMode.Manual || s.Suspended || s.Promised || s.LastLeader is null ? NodeAction.None
+        null => s.Mode == FailoverMode.Manual || s.Suspended || s.Promised || s.LastLeader is null || s.OperationFences ? NodeAction.None
             : s.Mode == FailoverMode.Advice ? NodeAction.Advise
 
             // Each vote would take a standby off a primary that works, and whose commits may wait for it.

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Archive;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
@@ -25,6 +26,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
     private readonly NodeContext _node;
     private readonly NodeLeader _leader;
+    private readonly LeaderFitness _fitness;
     private readonly NodePromotion _promotion;
     private readonly NodeFailsafe _failsafe;
     private readonly NodeRejoin _rejoin;
@@ -47,20 +49,21 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
     /// <summary>Makes the agent of <paramref name="self"/>. <paramref name="guard"/> ends the server when this process cannot; <paramref name="hook"/> runs after every round of the role loop.</summary>
     public NodeSupervisor(
-        NodeConfig self, ClusterMembership membership, IPostgresServer server, IClusterStore store, IClusterPeers peers, HealthWatch consensus, ILeaderGuard guard,
-        TimeProvider time, ILogger<NodeSupervisor> logger, string version, string machine, IRoleHook? hook = null)
+        NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store, IClusterPeers peers,
+        HealthWatch consensus, ILeaderGuard guard, TimeProvider time, ILogger<NodeSupervisor> logger, string version, string machine, IRoleHook? hook = null)
     {
         var config = membership.Config;
-        _node = new NodeContext(self, membership, server, store, peers, consensus, guard, time, logger, version, machine);
+        _node = new NodeContext(self, membership, server, directory, store, peers, consensus, guard, time, logger, version, machine);
         _roles = new RoleLoop(_node, _roleWatch, hook);
-        var synchronous = new SynchronousStandbyLoop(self, config, server, store, _node.IsHealthy, _node.IsSuspended, _roleWatch.IsVoter, time, logger);
-        _leader = new NodeLeader(_node, synchronous);
+        var synchronous = new SynchronousStandbyLoop(self, config, server, store, _node.IsHealthy, _node.IsSuspended, _roleWatch.IsVoter, _node.IsCutOff, time, logger);
+        _leader = new NodeLeader(_node, synchronous, new PrimaryStartCheck(_node, directory));
+        _fitness = new LeaderFitness(_node);
         _failsafe = new NodeFailsafe(_node);
         _promotion = new NodePromotion(_node, _leader, _failsafe, synchronous);
         _rejoin = new NodeRejoin(_node);
         _slots = new NodeSlots(_node);
         _advice = new NodeAdvice(_node);
-        _situation = new SituationReader(_node, _leader, _failsafe, new NodeSuspicion(_node.PostgresAnswersAsync, _promotion.BeginPause));
+        _situation = new SituationReader(_node, _fitness, _failsafe, new NodeSuspicion(_node.PostgresAnswersAsync, _promotion.BeginPause));
         Commands = new NodeCommands(_node, _leader, _promotion, _failsafe, _rejoin, _roles, _stopping.Token);
 
         // Until then a pause of the redirect's client may still be held.
@@ -110,7 +113,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
             // As they come: a round hears them late.
             TrackAsync(StoreKeys.LeaderHeartbeat, false, seen => _node.Silence.Heard(seen.After?.ModRevision ?? 0), token),
-            WatchProcessAsync(token), _node.Contacts.RunAsync(token), _roles.RunAsync(token));
+            WatchProcessAsync(token), _node.Contacts.RunAsync(token), _roles.RunAsync(token), new ArchiveLoop(_node).RunAsync(token));
         await RunRoundsAsync(token).ConfigureAwait(false);
         await Task.WhenAll(watching, Commands.UntilSettledAsync(), _election, _following, _leader.SteppingDown, _node.Guard.Ensuring).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
@@ -245,7 +248,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     /// <summary>A standby may serve reads while the store is away; a primary may not be started before the store says that it still is the one.</summary>
     private async Task StartStandbyAsync(CancellationToken cancellationToken)
     {
-        if (_node is not { WaitsFor: null, Status: { State: NodeState.Stopped or NodeState.Crashed, Role: NodeRole.Standby } status } || _node.Cluster?.IsForeign(status.SystemIdentifier) == true)
+        if (_node is not { WaitsFor: null, Status: { State: NodeState.Stopped or NodeState.Crashed, Role: NodeRole.Standby, Restoring: false } status }
+            || _node.Cluster?.IsForeign(status.SystemIdentifier) == true)
         {
             return;
         }
@@ -253,11 +257,25 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         try
         {
             using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
-            await _node.Server.StartAsync(cancellationToken).ConfigureAwait(false);
+            await StartWithinTimeoutAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (PgClusterException e)
         {
             Failed(e);
+        }
+    }
+
+    /// <summary>A standby may replay for hours before it accepts connections. It continues to, and the rounds continue beside it.</summary>
+    private async Task StartWithinTimeoutAsync(CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(_node.Config.Failover.RestartTimeout, _node.Time, cancellationToken);
+        try
+        {
+            await _node.Server.StartAsync(limit.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            // The next probes report it as Starting.
         }
     }
 
@@ -277,7 +295,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         {
             case NodeAction.Start:
                 NodeLog.StartingServer(_node.Logger, situation.Server.Role);
-                await _node.Server.StartAsync(cancellationToken).ConfigureAwait(false);
+                await StartWithinTimeoutAsync(cancellationToken).ConfigureAwait(false);
                 _node.Intend(i => i.Started());
                 _node.Wake();
                 break;
@@ -285,18 +303,17 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 await LeadAsync(situation, cancellationToken).ConfigureAwait(false);
                 break;
             case NodeAction.LeadAgain:
-                if (await _leader.LeadAsync(situation.Server, cancellationToken).ConfigureAwait(false))
-                {
-                    await _leader.StartAsLeaderAsync(cancellationToken).ConfigureAwait(false);
-                    await _leader.EndPauseAsync(cancellationToken).ConfigureAwait(false);
-                }
-
+                await _leader.LeadAgainAsync(situation, cancellationToken).ConfigureAwait(false);
+                break;
+            case NodeAction.StartRestore:
+                await _leader.StartInRoundAsync(null, cancellationToken).ConfigureAwait(false);
                 break;
             case NodeAction.Recover:
                 await _leader.RecoverAsync(situation, cancellationToken).ConfigureAwait(false);
                 break;
             case NodeAction.ReleaseLeadership:
-                await _node.Lease.ReleaseAsync("PostgreSQL was stopped", cancellationToken).ConfigureAwait(false);
+                await _node.Lease.ReleaseAsync(
+                    situation.Server.Role == NodeRole.Standby ? "PostgreSQL runs as a standby" : "PostgreSQL was stopped", cancellationToken).ConfigureAwait(false);
                 break;
             case NodeAction.FinishTakeover:
                 await _promotion.FinishAsync(situation, cancellationToken).ConfigureAwait(false);
@@ -317,6 +334,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 break;
             case NodeAction.Follow:
                 var upstream = _node.LeaderOf(situation);
+                _rejoin.NoteStreaming(situation, upstream);
                 if (situation.Server.UpstreamAddress != NodeContext.TextOf(upstream) || (upstream.Slot is { } slot && slot != situation.Server.UpstreamSlot))
                 {
                     await _node.Server.FollowAsync(upstream, cancellationToken).ConfigureAwait(false);
@@ -338,7 +356,14 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 await _leader.StepDownAsync("another node leads").ConfigureAwait(false);
                 break;
             case NodeAction.StepAside:
-                await _leader.StepAsideAsync().ConfigureAwait(false);
+                _fitness.SteppedAside();
+                await _leader.StepAsideAsync(situation).ConfigureAwait(false);
+                break;
+            case NodeAction.FenceOutdated:
+                _node.HasRewrittenWal = true;
+                await _leader.StepDownAsync(
+                    $"PostgreSQL runs at {WalPosition.Of(situation.Server)}, and had flushed up to {situation.LastLeader!.Flushed} before: "
+                    + "its data directory has gone back in time").ConfigureAwait(false);
                 break;
             case NodeAction.Abandon:
                 var abandoned = await DecisionLog.DecideAsync(
@@ -394,6 +419,11 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         }
         else if (await _leader.LeadAsync(situation.Server, cancellationToken).ConfigureAwait(false))
         {
+            if (situation.Server.PostmasterPid != 0)
+            {
+                _node.Intend(i => i.Started());
+            }
+
             _node.Wake();
         }
     }
@@ -437,8 +467,10 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 using var listeners = _node.Server.HoldListeners();
                 await exit.ConfigureAwait(false);
 
-                // Before anything is looked at: each moment until clients wait, one more of them fails.
-                var pause = _node.Lease is { IsHeld: true, Term: { } term } && !_node.Intent.ExpectsEndOf(postmaster) ? _leader.BeginPause(term) : null;
+                // Before anything is looked at: each moment until clients wait, one more of them fails. A promotion may restart its standby.
+                var pause = _node.Lease is { IsHeld: true, Term: { } term } && !_node.Intent.ExpectsEndOf(postmaster) && _node.Status?.Role != NodeRole.Standby
+                    ? _leader.Pause.Begin(term, postmaster)
+                    : null;
                 _node.Wake();
                 if (pause is not null)
                 {

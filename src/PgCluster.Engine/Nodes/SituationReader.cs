@@ -7,7 +7,7 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Nodes;
 
 /// <summary>Gathers what <see cref="NodeRule"/> decides by, once a round, and tells lease, failsafe and suspicion what the store has said.</summary>
-internal sealed class SituationReader(NodeContext node, NodeLeader leading, NodeFailsafe failsafe, NodeSuspicion suspicion)
+internal sealed class SituationReader(NodeContext node, LeaderFitness fitness, NodeFailsafe failsafe, NodeSuspicion suspicion)
 {
     // Read again whenever the watch says that there is something to read, or may have missed it.
     private volatile bool _membersDue = true;
@@ -29,6 +29,12 @@ internal sealed class SituationReader(NodeContext node, NodeLeader leading, Node
         // As a rule the same node leads as a round ago, and its report needs no request of its own.
         var expected = State?.Leader?.Node is { } name && name != node.Self.Name ? name : null;
         var state = State = await node.ReadStateAsync(expected is null ? [] : [StoreKeys.Nodes + expected], cancellationToken).ConfigureAwait(false);
+        if (node.Records.Follow(state))
+        {
+            NodeLog.StoreWentBack(node.Logger);
+            node.Silence.Reset();
+        }
+
         node.Cluster ??= state.Cluster;
         await VerifyMembersAsync(cancellationToken).ConfigureAwait(false);
         node.WaitsFor = node.Cluster is null && state[StoreKeys.LastLeader] is null
@@ -51,6 +57,7 @@ internal sealed class SituationReader(NodeContext node, NodeLeader leading, Node
         node.LastSaidByLeader = report ?? node.LastSaidByLeader;
         failsafe.Saw(leader);
         node.LeaderlessSince = leader is not null ? 0 : node.LeaderlessSince == 0 ? node.Time.GetTimestamp() : node.LeaderlessSince;
+        var unfit = await fitness.JudgeAsync(status, state, cancellationToken).ConfigureAwait(false);
         return new NodeSituation(node.Self.Name, status)
         {
             Cluster = node.Cluster,
@@ -58,7 +65,7 @@ internal sealed class SituationReader(NodeContext node, NodeLeader leading, Node
             Leader = leader,
             HoldsLease = node.Lease.IsHeld,
             LeaderIsPrimary = report?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running },
-            LeaderStreams = report?.Postgres.State is NodeState.Running or NodeState.NotStreaming,
+            LeaderStreams = report?.Postgres is { State: NodeState.Running or NodeState.NotStreaming, Restoring: false },
             LeaderSlots = report?.Postgres.Slots ?? [],
             LastLeader = last,
             PublishedNode = PrimaryAddress.TryParse(state.Published?.Value, out var address)
@@ -70,7 +77,7 @@ internal sealed class SituationReader(NodeContext node, NodeLeader leading, Node
             StoppedByAgent = node.Intent.StoppedByAgent,
             Stranded = node.StrandedSince != 0 && node.Time.GetElapsedTime(node.StrandedSince) > node.Config.Failover.FollowTimeout / 3,
             OthersHadTheirChance = node.LeaderlessSince != 0 && node.Time.GetElapsedTime(node.LeaderlessSince) > CrashRule.ChanceForOthers(node.Config),
-            AnotherIsBetter = leading.AnotherIsBetter(),
+            Unfit = unfit,
             Promised = failsafe.IsPromised,
             Mode = node.Config.Failover.Mode,
             Suspended = suspended,

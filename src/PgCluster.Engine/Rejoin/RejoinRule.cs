@@ -17,6 +17,43 @@ internal static class RejoinRule
             : plan;
     }
 
+    /// <summary>
+    /// The same for an agent that acts without an operator. It discards only WAL that a promotion has given up. WAL of the leader's own
+    /// timeline, or of a later one that the leader does not know, is what the leader has lost, and this node may have the only copy.
+    /// </summary>
+    /// <param name="replacedTimeline">The highest timeline that is known to have been given up, beside those before the leader's own.</param>
+    /// <param name="hasRewrittenWal">True when the node has written WAL at positions where the leader has other WAL.</param>
+    public static RejoinPlan DecideForAgent(RejoinSituation situation, RejoinOptions options, int replacedTimeline, bool hasRewrittenWal)
+    {
+        var (node, upstream) = situation;
+        var plan = Decide(situation, options);
+        if (plan.Method == RejoinMethod.Impossible || !node.HasData || node.HalfRewound)
+        {
+            return plan;
+        }
+
+        var isSameLine = node.History.ForkFrom(upstream.History) is { Lsn: null };
+        if (Compare(node, upstream).Method != RejoinMethod.Follow
+            && (isSameLine || node.History.Timeline > Math.Max(replacedTimeline, upstream.History.Timeline - 1)))
+        {
+            return plan with
+            {
+                Method = RejoinMethod.Impossible,
+                Why = $"{plan.Why}. That WAL may hold acknowledged commits that {upstream.Name} lacks: Repair-PgClusterNode discards it",
+            };
+        }
+
+        if (!hasRewrittenWal)
+        {
+            return plan;
+        }
+
+        const string Why = "it has run as a primary after its data directory went back in time";
+        return Decide(situation, options with { CloneAnyway = true }) is { Method: RejoinMethod.Clone } clone && options.AllowClone
+            ? clone with { Why = Why }
+            : plan with { Method = RejoinMethod.Impossible, Why = $"{Why}, and needs a base backup: Repair-PgClusterNode -Method Clone" };
+    }
+
     private static RejoinPlan DecideIfItCanBeCopied(RejoinSituation situation, RejoinOptions options)
     {
         var (node, upstream) = situation;

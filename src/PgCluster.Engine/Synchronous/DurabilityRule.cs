@@ -3,6 +3,7 @@ using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Election;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Roles;
 using PgCluster.Engine.Topology;
 
@@ -35,9 +36,11 @@ internal static class DurabilityRule
     private static DurabilityVerdict Judge(
         ClusterView view, ClusterConfig config, NodeObservation primary, DurabilityScope scope, string name, IReadOnlyList<string> lost)
     {
-        var policies = view.Synchronous is { } recorded && recorded.Primary == primary.Name ? recorded.InForce.ToArray() : [];
+        var policies = view.Synchronous is { } recorded && recorded.Primary == primary.Name
+            ? recorded.InForce.Where(p => !IsEverywhere(p, view)).ToArray()
+            : [];
         var standbys = view.Nodes.Where(n => n.Name != primary.Name).Select(n => n.Name).ToArray();
-        var newest = policies.Length == 0 ? [] : Named(policies[0], standbys);
+        var newest = policies.Length == 0 ? [] : policies[0].Members(standbys);
         var w = policies.Length == 0 ? 0 : policies[0].Count;
         var left = view.Nodes.Where(n => !lost.Contains(n.Name) && n.Postgres is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
             .Select(n => n.Name).ToArray();
@@ -49,7 +52,7 @@ internal static class DurabilityRule
             LostNodes = lost,
             N = newest.Count,
             W = w,
-            R = w == 0 ? 0 : newest.Count - w + 1,
+            R = CommitQuorum.VotesNeeded(newest.Count, w),
             Votes = [.. newest.Where(n => left.Contains(n, StringComparer.OrdinalIgnoreCase))],
             CommitsGoOn = newest.Count(n => left.Contains(n, StringComparer.OrdinalIgnoreCase)) >= w,
         };
@@ -66,11 +69,21 @@ internal static class DurabilityRule
             };
         }
 
+        if (w > 0 && primary.Postgres?.DurabilityGaps is { Count: > 0 } gaps)
+        {
+            return verdict with
+            {
+                Survives = false,
+                Evidence = $"{primary.Name} may acknowledge a commit that no standby has: {string.Join("; ", gaps)}",
+                Advice = string.Join("; ", gaps.Select(DurabilityGap.RemedyFor).Distinct(StringComparer.Ordinal)),
+            };
+        }
+
         var winners = new HashSet<string>(StringComparer.Ordinal);
         foreach (var holders in Holders(policies, standbys))
         {
-            var election = ElectionRule.Decide(Situation(view, config, primary, left, holders));
-            if (election.Winner is not { } winner || !holders.Contains(winner, StringComparer.OrdinalIgnoreCase))
+            var election = ElectionRule.Decide(Situation(view, config, primary, left, holders, policies));
+            if (election.Winner is not { } winner || !holders.Contains(election.Source?.Name ?? winner, StringComparer.OrdinalIgnoreCase))
             {
                 var commit = holders.Count == 0 ? "a commit that no standby has yet" : $"a commit that {string.Join(" and ", holders)} acknowledged and nobody else has";
                 return verdict with
@@ -99,27 +112,35 @@ internal static class DurabilityRule
         };
     }
 
+    /// <summary>True for a policy that a promotion has ended, when every running standby has all of its commits.</summary>
+    private static bool IsEverywhere(SynchronousPolicyRecord policy, ClusterView view) =>
+        policy.EndsAt is { } end && view.Nodes.Select(n => n.Postgres).Where(CommitQuorum.IsStandby).All(s => WalPosition.Of(s!).Contains(end));
+
     /// <summary>Every smallest set of standbys on which an acknowledged commit can be under one of the policies in force; the empty one where nobody is waited for.</summary>
     private static IEnumerable<IReadOnlyList<string>> Holders(SynchronousPolicyRecord[] policies, string[] standbys) =>
-        policies.Length == 0 ? [[]] : policies.SelectMany(p => Choices(Named(p, standbys), p.Count));
+        policies.Length == 0 ? [[]] : policies.SelectMany(p => Choices(p.Members(standbys), p.Count));
 
     private static IEnumerable<IReadOnlyList<string>> Choices(IReadOnlyList<string> of, int count) =>
         count == 0 ? [[]]
         : of.Count < count ? []
         : [.. Choices([.. of.Skip(1)], count - 1).Select(rest => (IReadOnlyList<string>)[of[0], .. rest]), .. Choices([.. of.Skip(1)], count)];
 
-    private static IReadOnlyList<string> Named(SynchronousPolicyRecord policy, string[] standbys) =>
-        policy.Standbys.Contains("*") ? standbys : policy.Standbys;
-
     private static ElectionSituation Situation(
-        ClusterView view, ClusterConfig config, NodeObservation primary, string[] left, IReadOnlyList<string> holders) => new(
+        ClusterView view, ClusterConfig config, NodeObservation primary, string[] left, IReadOnlyList<string> holders,
+        SynchronousPolicyRecord[] policies) => new(
         [.. view.Nodes.Select(n => new ElectionNode(
             n.Name, n.Node.FailureDomain, n.Node.Weight,
             left.Contains(n.Name)
                 ? n.Postgres! with { State = NodeState.NotStreaming, Timeline = primary.Node.Timeline, Lsn = holders.Contains(n.Name, StringComparer.OrdinalIgnoreCase) ? With : Without }
                 : null,
             "it is lost too, or its agent does not answer", n.Node.NoFailover ? "is marked no_failover" : n.Node.Suspended is { } suspended ? $"is {suspended}" : null))],
-        new LastLeader(primary.Name, primary.Node.Timeline, "", With), view.Synchronous, config.Failover.MaxLag);
+        new LastLeader(primary.Name, primary.Node.Timeline, "", With),
+        policies.Length == 0 ? view.Synchronous : Enumerable.Reverse(policies).Aggregate(
+            (SynchronousPolicyRecord?)null, (previous, policy) => policy with { Previous = previous, EndsAt = null }),
+        config.Failover.DataLossLimit)
+    {
+        Mode = config.Synchronous.Mode,
+    };
 
     private static string Advise(
         DurabilityVerdict verdict, ClusterConfig config, string name, IReadOnlyList<string> lost, string[] standbys, string[] left)

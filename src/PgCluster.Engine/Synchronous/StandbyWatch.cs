@@ -6,7 +6,8 @@ namespace PgCluster.Engine.Synchronous;
 /// <summary>How long each standby has been well, or away, as the leader's looks at its own server tell.</summary>
 /// <remarks>Away: it does not stream, or it streams and has flushed nothing for <see cref="SynchronousPolicyRule.Settled"/> although there was WAL, or the observers miss it.</remarks>
 internal sealed class StandbyWatch(
-    NodeConfig self, ClusterConfig config, Func<string, bool?> isHealthy, Func<string, bool> isSuspended, Func<string, bool> isVoter, TimeProvider time)
+    NodeConfig self, ClusterConfig config, Func<string, bool?> isHealthy, Func<string, bool> isSuspended, Func<string, bool> isVoter,
+    Func<bool> isCutOff, TimeProvider time)
 {
     private readonly Dictionary<string, Track> _tracks = new(StringComparer.Ordinal);
 
@@ -41,9 +42,7 @@ internal sealed class StandbyWatch(
         track.GoneSince = isHere ? null : track.GoneSince ?? (flushed is not null && stalled ? track.MovedAt : now);
         track.WellSince = isWell ? track.WellSince ?? now : null;
         return new SynchronousStandby(
-            node.Name, node.FailureDomain, node.Weight, !node.NoFailover, Since(track.WellSince), Since(track.GoneSince),
-            //// A new leader's standbys need a while to find it.
-            track.WasHere ? config.Agent.ProbeInterval * 2 : config.Failover.FollowTimeout / 3)
+            node.Name, node.FailureDomain, node.Weight, !node.NoFailover, Since(track.WellSince), Since(track.GoneSince), Absence(track))
         {
             IsSuspended = isSuspended(node.Name),
             IsVoter = isVoter(node.Name),
@@ -51,6 +50,15 @@ internal sealed class StandbyWatch(
 
         TimeSpan? Since(long? then) => then is { } t ? time.GetElapsedTime(t, now) : null;
     }
+
+    /// <summary>
+    /// A new leader's standbys need a while to find it. A leader that is cut off keeps its standbys until the observers have replaced it:
+    /// once it has acknowledged a commit alone, no standby can be elected.
+    /// </summary>
+    private TimeSpan Absence(Track track) =>
+        track.GoneSince is not null && isCutOff() ? config.Health.FailoverTimeout * 2
+        : track.WasHere ? config.Agent.ProbeInterval * 2
+        : config.Failover.FollowTimeout / 3;
 
     private sealed class Track
     {

@@ -15,15 +15,16 @@ namespace PgCluster.Engine.Synchronous;
 /// <param name="isHealthy">The observers' verdict on a node; null when there is none.</param>
 /// <param name="isSuspended">Whether a node is out of service.</param>
 /// <param name="isVoter">Whether a node is one of those that commits are to wait for.</param>
+/// <param name="isCutOff">Whether most observers fail to reach this node.</param>
 internal sealed partial class SynchronousStandbyLoop(
     NodeConfig self, ClusterConfig config, IPostgresServer server, IClusterStore store, Func<string, bool?> isHealthy, Func<string, bool> isSuspended,
-    Func<string, bool> isVoter, TimeProvider time, ILogger logger)
+    Func<string, bool> isVoter, Func<bool> isCutOff, TimeProvider time, ILogger logger)
 {
     private readonly NodeConfig _self = self;
     private readonly ClusterConfig _config = config;
     private readonly IPostgresServer _server = server;
     private readonly Func<string, bool> _isVoter = isVoter;
-    private readonly StandbyWatch _standbys = new(self, config, isHealthy, isSuspended, isVoter, time);
+    private readonly StandbyWatch _standbys = new(self, config, isHealthy, isSuspended, isVoter, isCutOff, time);
     private (string Names, int Timeline) _seen;
     private long _seenAt;
     private bool _isAlone;
@@ -81,7 +82,7 @@ internal sealed partial class SynchronousStandbyLoop(
 
     /// <summary>
     /// Gives a standby that is going to be promoted the list it begins to lead with, and says which: every commit it will acknowledge waits for those. In mode manual
-    /// that is the one it has.
+    /// that is the one it has, if it has one.
     /// </summary>
     /// <param name="before">The standby.</param>
     /// <param name="ballot">What it takes the leadership by: with votes those who gave one are waited for, without any those whom the observers do not miss.</param>
@@ -89,8 +90,8 @@ internal sealed partial class SynchronousStandbyLoop(
     public async Task<SynchronousList> PrepareAsync(PostgresStatus before, ElectionBallot ballot, CancellationToken cancellationToken)
     {
         var present = SynchronousList.Parse(before.SynchronousStandbyNames);
-        var own = First(present, _config, _self, node => ballot.Voters?.Contains(node, StringComparer.Ordinal) ?? isHealthy(node) != false,
-            ballot.State.SuspendedNodes.ContainsKey, _isVoter, ballot.LastLeader?.Node);
+        var own = Inherited(present, _config, _self, IsThere, ballot.State.Synchronous)
+            ?? First(present, _config, _self, IsThere, ballot.State.SuspendedNodes.ContainsKey, _isVoter, ballot.LastLeader?.Node);
         if (!own.IsSameAs(present))
         {
             await _server.SetSynchronousStandbysAsync(own.Text, cancellationToken).ConfigureAwait(false);
@@ -98,6 +99,22 @@ internal sealed partial class SynchronousStandbyLoop(
         }
 
         return own;
+
+        bool IsThere(string node) => ballot.Voters?.Contains(node, StringComparer.Ordinal) ?? isHealthy(node) != false;
+    }
+
+    /// <summary>
+    /// In mode manual, the list for a standby that has none although commits waited for standbys until now: some tools write the list
+    /// on the primary only. Null when the standby has a list, or too few standbys are there.
+    /// </summary>
+    internal static SynchronousList? Inherited(
+        SynchronousList present, ClusterConfig config, NodeConfig self, Func<string, bool> isThere, SynchronousPolicyRecord? recorded)
+    {
+        string[] others = [.. config.Nodes.Where(n => n.Name != self.Name && !n.NoFailover).Select(n => n.Name)];
+        return config.Synchronous.Mode == SynchronousMode.Manual && present.Count == 0 && recorded is { Count: > 0 and var count }
+            && others.Count(isThere) >= count
+            ? new SynchronousList(SynchronousMethod.Any, count, others)
+            : null;
     }
 
     /// <summary>The list a new leader begins with. The last leader, which has yet to come back, is waited for only when there are too few others.</summary>

@@ -38,6 +38,9 @@ public class ClusterLab : IAsyncLifetime
 
     public PlaygroundInfo Info { get; private set; } = null!;
 
+    /// <summary>The name of the first etcd process.</summary>
+    public string EtcdName => Info.Processes.First(p => p.Name.StartsWith("etcd", StringComparison.Ordinal)).Name;
+
     internal ClusterConnection Cluster { get; private set; } = null!;
 
     internal LoadedConfig Loaded { get; private set; } = null!;
@@ -56,13 +59,13 @@ public class ClusterLab : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _manager = MakeManager();
-        var options = new PlaygroundOptions { Name = _name, Nodes = Nodes, AgentExecutable = TestAgent.Path, Settings = new Dictionary<string, string>(Settings.Append(new("agent.handoff_directory", "")).DistinctBy(s => s.Key)), Synchronous = Synchronous, Tls = Tls, ReadyTimeout = TimeSpan.FromMinutes(4) };
+        var options = new PlaygroundOptions { Name = _name, Nodes = Nodes, AgentExecutable = await FindAgentAsync(), Settings = new Dictionary<string, string>(Settings.Append(new("agent.handoff_directory", "")).DistinctBy(s => s.Key)), Synchronous = Synchronous, Tls = Tls, ReadyTimeout = TimeSpan.FromMinutes(4) };
         Info = await _manager.CreateAsync(options, null, CancellationToken.None);
         Cluster = ClusterConnection.Open(Info.ConfigFile);
         Loaded = ClusterConfiguration.Load(Info.ConfigFile, null);
         Store = new EtcdStore(StoreOptions.From(Config), TimeProvider.System, NullLogger<EtcdStore>.Instance);
         Peers = new GrpcClusterPeers(Config, TimeProvider.System);
-        foreach (var process in Info.Processes.Where(p => p.Name.StartsWith("agent-", StringComparison.Ordinal) || p.Name.StartsWith("proxy-", StringComparison.Ordinal)))
+        foreach (var process in Info.Processes.Where(p => p.Name.Split('-')[0] is "agent" or "proxy" || p.Name == EtcdName))
         {
             var arguments = await ReadAsync(process.Pid, "cmdline");
             _commands[process.Name] = new ProgramCommand(arguments[0], arguments[1..])
@@ -146,6 +149,9 @@ public class ClusterLab : IAsyncLifetime
         using var process = await DetachedProcess.StartAsync(command with { Arguments = [.. command.Arguments.Select(a => a == Info.ConfigFile ? configFile : a)] }, logFile, Token);
         return ProcessIdentity.Find(process.Id)!.Value;
     }
+
+    /// <summary>The program that the cluster's daemons begin with.</summary>
+    protected virtual Task<string> FindAgentAsync() => Task.FromResult(TestAgent.Path);
 
     /// <summary>What makes the playground.</summary>
     private protected virtual PlaygroundManager MakeManager() => new();

@@ -71,6 +71,7 @@ public sealed class EveryOptionIsReadTests
         ["failover.migrate_timeout"] = ("\"16s\"", ""),
         ["failover.undo_timeout"] = ("\"31s\"", ""),
         ["failover.follow_timeout"] = ("\"31s\"", ""),
+        ["failover.max_data_loss"] = ("\"1MiB\"", ""),
         ["failover.max_lag"] = ("\"17MiB\"", ""),
         ["failover.blocker_age"] = ("\"2s\"", ""),
         ["failover.max_archive_backlog"] = ("17", ""),
@@ -186,8 +187,8 @@ public sealed class EveryOptionIsReadTests
         var expected = ConfigTexts.Load(File(option, withSample: true));
         var standard = ConfigTexts.Load(File(option, withSample: false)).Config;
         // The variable says what the file without the sample says, so that only the flag can make the difference.
-        var lower = Leaves(standard)[PropertyPath(path)]!;
-        var environment = path is "etcd.endpoints" or "roles.hook" or "tls.operators" or "tls.data_loss_operators" or "agent.pgcm_clients" or "rejoin.external_slots" || lower is "" ? [] : new Dictionary<string, string> { [option.EnvironmentVariable!] = AsVariable(lower) };
+        var lower = Leaves(standard)[PropertyPath(path)];
+        var environment = path is "etcd.endpoints" or "roles.hook" or "tls.operators" or "tls.data_loss_operators" or "agent.pgcm_clients" or "rejoin.external_slots" || lower is "" or null ? [] : new Dictionary<string, string> { [option.EnvironmentVariable!] = AsVariable(lower) };
 
         var actual = ConfigTexts.Load(File(option, withSample: false), environment, new() { [path] = AsText(path) });
 

@@ -87,9 +87,9 @@ public sealed class ElectionCasesTests
     [InlineData(10.1, true)]
     public void PR_29_a_leader_that_is_not_well_is_replaced_after_ten_seconds_and_not_before(double ledFor, bool makesWay)
     {
-        Assert.Equal(makesWay, StepAsideRule.MakesWay(well: false, anotherIsWell: true, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
-        Assert.False(StepAsideRule.MakesWay(well: null, anotherIsWell: true, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
-        Assert.False(StepAsideRule.MakesWay(well: false, anotherIsWell: false, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
+        Assert.Equal(makesWay, StepAsideRule.IsUnreachable(healthy: false, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
+        Assert.False(StepAsideRule.IsUnreachable(healthy: null, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
+        Assert.False(StepAsideRule.IsUnreachable(healthy: true, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
     }
 
     [Fact]
@@ -185,7 +185,7 @@ public sealed class ElectionCasesTests
         var primary = new NodeSituation("p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }) { Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsLease = true, PublishedNode = "p" };
 
         Assert.Equal(NodeAction.None, NodeRule.Decide(primary));
-        Assert.Equal(NodeAction.StepAside, NodeRule.Decide(primary with { AnotherIsBetter = true }));
+        Assert.Equal(NodeAction.StepAside, NodeRule.Decide(primary with { Unfit = "it hangs" }));
         Assert.Equal(NodeAction.Fence, NodeRule.Decide(primary with { Leader = new LeaderRecord("g1", 2, "t2"), HoldsLease = false }));
     }
 

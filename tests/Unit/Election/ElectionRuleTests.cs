@@ -18,8 +18,11 @@ public sealed class ElectionRuleTests
     [InlineData("pg02@1/900 pg03@1/800", "FIRST 1 (pg02, pg03)", "pg02")]
     [InlineData("pg02@1/800 pg03@1/900", "FIRST 1 (pg02, pg03)", "pg03")]
     [InlineData("pg02@1/900 pg03@1/900", "FIRST 1 (pg02, pg03)", "pg02")]
-    // The highest timeline goes before the most WAL.
-    [InlineData("pg02@2/800 pg03@1/900", "", "pg02")]
+    // The highest timeline goes before the most WAL. It is later than the one on record, so every node must have voted.
+    [InlineData("pg01@1/900 pg02@2/800 pg03@1/900", "", "pg02")]
+    [InlineData("pg02@2/800 pg03@1/900", "", "-")]
+    // The primary's own name in its list does not count.
+    [InlineData("pg02@1/900 pg03@1/800", "FIRST 1 (pg01, PG02, pg03)", "pg02")]
     // One of two that may have acknowledged is silent: it may have what the other lacks.
     [InlineData("pg02@1/900 pg03-", "FIRST 1 (pg02, pg03)", "-")]
     [InlineData("pg02- pg03@1/900", "ANY 1 (pg02, pg03)", "-")]
@@ -124,6 +127,78 @@ public sealed class ElectionRuleTests
         Assert.Null(ElectionRule.Decide(Change(situation, "pg02", n => n with { Vote = null })).Winner);
     }
 
+    [Theory]
+    [InlineData(SynchronousMode.Manual, "pg02")]
+    [InlineData(SynchronousMode.Performance, "pg02")]
+    [InlineData(SynchronousMode.Availability, null)]
+    [InlineData(SynchronousMode.Protection, null)]
+    public void Commits_that_waited_for_no_standby_are_given_up_only_where_that_is_configured(SynchronousMode mode, string? winner)
+    {
+        var alone = Situation("pg02@1/1000", "") with { Mode = mode };
+        var namedAgain = alone with { Synchronous = SynchronousPolicyRecord.Parse("pg01", 1, "pg02").Before(alone.Synchronous) };
+
+        Assert.Equal(winner, ElectionRule.Decide(alone).Winner);
+        Assert.Equal(winner, ElectionRule.Decide(namedAgain).Winner);
+    }
+
+    [Theory]
+    [InlineData("pg03@1/900", "pg03")]
+    [InlineData("pg03@2/950", "pg03")]
+    [InlineData("pg03@1/899", null)]
+    public void A_standby_that_has_reached_the_fork_can_replace_a_primary_that_was_just_promoted(string votes, string? winner)
+    {
+        var earlier = SynchronousPolicyRecord.Parse("pg01", 1, "ANY 1 (pg02, pg03)").EndedAt(new WalPosition(1, new Lsn(900)));
+        var situation = Situation($"pg02- {votes}", "") with
+        {
+            LastLeader = new LastLeader("pg02", 2, "t"),
+            Synchronous = SynchronousPolicyRecord.Parse("pg02", 2, "ANY 1 (pg03)").Before(earlier),
+        };
+
+        Assert.Equal(winner, ElectionRule.Decide(situation).Winner);
+    }
+
+    [Fact]
+    public void The_winner_fetches_the_remaining_wal_from_a_standby_that_may_not_lead()
+    {
+        var situation = Situation("pg02@1/800 pg03@1/900", "ANY 1 (pg02, pg03)");
+
+        var verdict = ElectionRule.Decide(Change(situation, "pg03", n => n with { Barred = "is marked no_failover" }));
+
+        Assert.Equal(("pg02", "pg03", true), (verdict.Winner, verdict.Source?.Name, verdict.Vouched));
+        Assert.Null(ElectionRule.Decide(situation).Source);
+    }
+
+    [Fact]
+    public void A_paused_standby_is_promoted_only_as_the_last_resort()
+    {
+        static ElectionNode Pause(ElectionNode node) => node with { Vote = node.Vote! with { ReplayPaused = true } };
+
+        Assert.Equal("pg02", ElectionRule.Decide(Change(Situation("pg02@1/900", "pg02"), "pg02", Pause)).Winner);
+        Assert.Equal("pg03", ElectionRule.Decide(Change(Situation("pg02@1/900 pg03@1/800", "pg02, pg03"), "pg02", Pause)).Winner);
+    }
+
+    [Theory]
+    [InlineData(100, "pg02")]
+    [InlineData(64 << 20, "pg03")]
+    public void Of_two_standbys_with_the_same_wal_the_one_with_much_less_to_replay_wins(ulong backlog, string winner)
+    {
+        var situation = Situation("pg02@1/90000000 pg03@1/90000000", "ANY 1 (pg02, pg03)");
+        situation = Change(situation, "pg02", n => n with { Vote = n.Vote! with { ReplayLsn = new Lsn(90000000 - backlog) } });
+
+        Assert.Equal(winner, ElectionRule.Decide(situation).Winner);
+    }
+
+    [Fact]
+    public void Durability_gaps_void_the_proof_and_bring_the_limit_into_force()
+    {
+        var last = Lost with { DurabilityGaps = [DurabilityGap.ServerCommit("local")] };
+
+        var verdict = ElectionRule.Decide(Situation("pg02@1/900", "pg02") with { LastLeader = last });
+
+        Assert.Equal(("pg02", false), (verdict.Winner, verdict.Vouched));
+        Assert.Null(ElectionRule.Decide(Situation("pg02@1/400", "pg02") with { LastLeader = last }).Winner);
+    }
+
     [Fact]
     public void A_winner_has_every_acknowledged_commit_whoever_has_voted()
     {
@@ -166,7 +241,7 @@ public sealed class ElectionRuleTests
         situation with { Nodes = [.. situation.Nodes.Select(n => n.Name == node ? change(n) : n)] };
 
     private static ElectionSituation Situation(string votes, string synchronous) => new(
-        [new ElectionNode("pg01", "", 0, null, "it is gone"), .. votes.Split(' ').Select(Node)],
+        [.. votes.Split(' ').Select(Node).Append(new ElectionNode("pg01", "", 0, null, "it is gone")).DistinctBy(n => n.Name)],
         Lost, SynchronousPolicyRecord.Parse("pg01", 1, synchronous), 500);
 
     private static ElectionNode Node(string text)

@@ -131,11 +131,12 @@ public sealed class FailoverPlanTests
     {
         var equal = With(Sound(), "pg03", n => n with { SyncState = SyncState.Sync });
         Assert.Equal("pg02", Assess(equal).To);
-        Assert.Equal("pg03", Assess(With(equal, "pg02", n => n with { LagBytes = 8 })).To);
-        Assert.Equal("pg03", Assess(With(equal, "pg03", n => n with { Weight = 1, LagBytes = 99 })).To);
+        Assert.Equal("pg03", Assess(With(equal, "pg02", n => n with { LagBytes = 8 << 20 })).To);
+        Assert.Equal("pg02", Assess(With(equal, "pg02", n => n with { LagBytes = 8 })).To);
+        Assert.Equal("pg03", Assess(With(equal, "pg03", n => n with { Weight = 1, LagBytes = 9 << 20 })).To);
 
         var near = With(With(equal, "pg01", n => n with { FailureDomain = "a" }), "pg02", n => n with { FailureDomain = "a" });
-        Assert.Equal("pg03", Assess(With(near, "pg03", n => n with { LagBytes = 8 })).To);
+        Assert.Equal("pg03", Assess(With(near, "pg03", n => n with { LagBytes = 8 << 20 })).To);
         Assert.Equal("pg02", Assess(With(near, "pg02", n => n with { Weight = 1 })).To);
     }
 

@@ -1,6 +1,7 @@
 using FsCheck;
 using FsCheck.Fluent;
 using PgCluster.Engine.Failover;
+using PgCluster.Engine.Synchronous;
 
 namespace PgCluster.Tests.Unit.Failover;
 
@@ -15,15 +16,16 @@ public sealed class SynchronousPolicyRecordTests
     [InlineData("ANY 1 (\"pg02\", \"pg03\", \"pg04\")", 1, "pg02,pg03,pg04", 3)]
     [InlineData("2 (a, b, c)", 2, "a,b,c", 2)]
     [InlineData("FIRST 1 (\"odd name\", \"a\"\"b\")", 1, "odd name,a\"b", 2)]
-    [InlineData("*", 1, "*", 0)]
-    [InlineData("ANY 2 (*)", 2, "*", 0)]
+    [InlineData("*", 1, "*", 2)]
+    [InlineData("ANY 2 (*)", 2, "*", 1)]
+    [InlineData("FIRST 1 (pg01, PG02, pg02, pg03)", 1, "pg01,PG02,pg02,pg03", 2)]
     public void Reads_what_PostgreSQL_writes(string text, int count, string names, int needed)
     {
         var policy = SynchronousPolicyRecord.Parse("pg01", 1, text);
 
         Assert.Equal(count, policy.Count);
         Assert.Equal(names.Length == 0 ? [] : names.Split(','), policy.Standbys);
-        Assert.Equal(needed, policy.NeededToVouch);
+        Assert.Equal(needed, CommitQuorum.VotesNeeded(policy.Members(["pg01", "pg02", "pg03"]).Count, policy.Count));
     }
 
     [Fact]
@@ -34,7 +36,7 @@ public sealed class SynchronousPolicyRecordTests
         Prop.ForAll(standbyCounts.ToArbitrary(), c =>
         {
             var policy = SynchronousPolicyRecord.Parse("p", 1, $"ANY {c.W} ({string.Join(", ", Enumerable.Range(0, c.N).Select(i => $"s{i}"))})");
-            return Subsets(c.N).Where(s => s.Count == policy.NeededToVouch).All(asked =>
+            return Subsets(c.N).Where(s => s.Count == CommitQuorum.VotesNeeded(policy.Standbys.Count, policy.Count)).All(asked =>
                 Subsets(c.N).Where(s => s.Count == c.W).All(acknowledged => asked.Overlaps(acknowledged)));
         }).QuickCheckThrowOnFailure();
     }

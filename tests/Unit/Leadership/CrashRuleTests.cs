@@ -11,12 +11,14 @@ public sealed class CrashRuleTests
 
     [Theory]
     // By default it hands over when a synchronous standby has every commit.
-    [InlineData(CrashPolicy.Automatic, true, 1, true)]
+    [InlineData(CrashPolicy.Automatic, true, 2, true)]
+    // The standby that does not stream may have the last commit, and could not vote.
+    [InlineData(CrashPolicy.Automatic, true, 1, false)]
     [InlineData(CrashPolicy.Automatic, true, 0, false)]
-    [InlineData(CrashPolicy.Automatic, false, 1, false)]
+    [InlineData(CrashPolicy.Automatic, false, 2, false)]
     [InlineData(CrashPolicy.Failover, true, 0, true)]
     [InlineData(CrashPolicy.Failover, false, 0, true)]
-    [InlineData(CrashPolicy.Restart, true, 1, false)]
+    [InlineData(CrashPolicy.Restart, true, 2, false)]
     internal void Hands_over_or_restarts(CrashPolicy crash, bool synchronous, int standbys, bool expected)
     {
         var config = Config() with { Failover = new FailoverConfig { PrimaryCrash = crash } };
@@ -27,6 +29,20 @@ public sealed class CrashRuleTests
         };
 
         Assert.Equal(expected, CrashRule.ReleasesLeadership(config, config.Nodes[0], synchronous ? Policy : null, last, []));
+    }
+
+    [Fact]
+    public void A_primary_whose_commits_may_not_have_waited_is_restarted_in_place()
+    {
+        var last = new PostgresStatus
+        {
+            State = NodeState.Running,
+            Standbys = [.. Enumerable.Range(2, 2).Select(i => new ReplicationPeer($"pg0{i}", "streaming", SyncState.Quorum, null, null, null))],
+            DurabilityGaps = [DurabilityGap.ServerCommit("local")],
+        };
+
+        Assert.False(CrashRule.ReleasesLeadership(Config(), Config().Nodes[0], Policy, last, []));
+        Assert.True(CrashRule.ReleasesLeadership(Config(), Config().Nodes[0], Policy, last with { DurabilityGaps = [] }, []));
     }
 
     [Fact]

@@ -269,7 +269,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
             _guard.Arm(TimeSpan.FromSeconds(1));
         }
 
-        Assert.False(await _leaderLease.TakeAsync(null, 2, null, [], [], null, Cancel));
+        Assert.False(await _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 2, null, null), [], [], null, Cancel));
 
         Assert.Equal("another", _store.Value(StoreKeys.Leader));
         Assert.True(_store.Leases[0].IsRevoked);
@@ -283,7 +283,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         await using (var early = _leaderLease.AskEarly(Cancel))
         {
             _time.Advance(Look);
-            Assert.True(await _leaderLease.TakeAsync(null, 2, null, [], [], early, Cancel));
+            Assert.True(await _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 2, null, null), [], [], early, Cancel));
         }
 
         Assert.False(Assert.Single(_store.Leases).IsRevoked);
@@ -303,7 +303,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
     {
         await using var early = new EarlyLease(Task.FromException<IStoreLease>(new PgClusterException(Reason.StoreUnavailable, "away")));
 
-        Assert.True(await _leaderLease.TakeAsync(null, 2, null, [], [], early, Cancel));
+        Assert.True(await _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 2, null, null), [], [], early, Cancel));
         Assert.False(Assert.Single(_store.Leases).IsRevoked);
     }
 
@@ -313,7 +313,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         // Taken away, the key would let another node lead at once, while this one's server may be running.
         _store.LosesAnswers = true;
 
-        await Assert.ThrowsAsync<PgClusterException>(() => _leaderLease.TakeAsync(null, 2, null, [], [], null, Cancel));
+        await Assert.ThrowsAsync<PgClusterException>(() => _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 2, null, null), [], [], null, Cancel));
 
         Assert.NotNull(_store.Value(StoreKeys.Leader));
         Assert.False(_store.Leases[0].IsRevoked);
@@ -329,7 +329,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         _store.Put(StoreKeys.Leader, "another");
         var said = _store.Value(StoreKeys.LastLeader);
 
-        Assert.False(await _leaderLease.SayAsync(1, new Lsn(5), [new StoreOperation.Put("/x", "y")], Cancel));
+        Assert.False(await _leaderLease.SayAsync(said => said with { Lsn = new Lsn(5) }, [new StoreOperation.Put("/x", "y")], Cancel));
         Assert.False(await _leaderLease.YieldAsync("op", Cancel));
         await _leaderLease.ReleaseAsync("why", Cancel);
 
@@ -347,7 +347,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         Assert.Equal("op", LeaderRecord.FromJson(_store.Value(StoreKeys.Leader))!.YieldsTo);
         Assert.True(await _leaderLease.YieldAsync(null, Cancel));
         Assert.Null(LeaderRecord.FromJson(_store.Value(StoreKeys.Leader))!.YieldsTo);
-        Assert.True(await _leaderLease.SayAsync(1, new Lsn(5), [], Cancel));
+        Assert.True(await _leaderLease.SayAsync(said => said with { Lsn = new Lsn(5) }, [], Cancel));
         Assert.Equal(new Lsn(5), Last.Lsn);
     }
 
@@ -359,7 +359,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         var armed = false;
         _store.OnCommit = () => armed = _guard.IsArmed;
 
-        Assert.True(await _leaderLease.SayAsync(1, null, [], Cancel));
+        Assert.True(await _leaderLease.SayAsync(said => said, [], Cancel));
 
         Assert.True(armed);
         Assert.True(Last.Unguarded);
@@ -373,7 +373,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         _leaderLease.Enforced = false;
         _store.Put(StoreKeys.Leader, "another");
 
-        Assert.False(await _leaderLease.SayAsync(1, null, [], Cancel));
+        Assert.False(await _leaderLease.SayAsync(said => said, [], Cancel));
 
         Assert.True(_guard.IsArmed);
     }
@@ -389,7 +389,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         var armed = false;
         _store.OnCommit = () => armed = _guard.IsArmed;
 
-        Assert.True(await _leaderLease.SayAsync(1, null, [], Cancel));
+        Assert.True(await _leaderLease.SayAsync(said => said, [], Cancel));
 
         Assert.True(armed);
         Assert.False(Last.Unguarded);
@@ -425,7 +425,7 @@ public sealed class LeaderLeaseTests : IAsyncDisposable
         Assert.False(_lost.Task.IsCompleted);
     }
 
-    private async Task TakeAsync() => Assert.True(await _leaderLease.TakeAsync(null, 1, new Lsn(1), [], [], null, Cancel));
+    private async Task TakeAsync() => Assert.True(await _leaderLease.TakeAsync(null, LastLeader.Promoted("pg01", 1, new Lsn(1), null), [], [], null, Cancel));
 
     /// <summary>As <see cref="PassAsync"/>, while the lease is renewed.</summary>
     private async Task PassRenewedAsync(int looks)

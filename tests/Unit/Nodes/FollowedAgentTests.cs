@@ -37,7 +37,7 @@ public sealed class FollowedAgentTests : IAsyncDisposable
         _store.WatchAsync(Arg.Any<string>(), Arg.Any<bool>(), Arg.Any<long>(), Arg.Any<CancellationToken>())
             .Returns<IStoreWatch>(_ => throw new PgClusterException(Reason.StoreUnavailable, "no watch here"));
         _node = new NodeSupervisor(
-            _config.Nodes[0], new ClusterMembership(_config, Members.Unread), server, _store, Substitute.For<IClusterPeers>(),
+            _config.Nodes[0], new ClusterMembership(_config, Members.Unread), server, Substitute.For<IDataDirectory>(), _store, Substitute.For<IClusterPeers>(),
             new HealthWatch(_config, _store, _time, NullLogger<HealthWatch>.Instance), Substitute.For<ILeaderGuard>(), _time, NullLogger<NodeSupervisor>.Instance, "1", "here");
     }
 

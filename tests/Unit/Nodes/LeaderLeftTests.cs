@@ -75,7 +75,7 @@ public sealed class LeaderLeftTests
             Nodes = [.. Enumerable.Range(1, 3).Select(i => new NodeConfig { Name = $"pg0{i}", Host = $"10.0.0.{i}", Agent = new HostPort($"10.0.0.{i}", 1), Http = new HostPort($"10.0.0.{i}", 2) })],
         };
         return new NodeSupervisor(
-            config.Nodes[0], new ClusterMembership(config, Members.Unread), server, store, peers, new HealthWatch(config, store, time, NullLogger<HealthWatch>.Instance), new FakeGuard(time),
+            config.Nodes[0], new ClusterMembership(config, Members.Unread), server, Substitute.For<IDataDirectory>(), store, peers, new HealthWatch(config, store, time, NullLogger<HealthWatch>.Instance), new FakeGuard(time),
             time, NullLogger<NodeSupervisor>.Instance, "1", "here");
     }
 }

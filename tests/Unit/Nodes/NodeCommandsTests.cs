@@ -35,7 +35,7 @@ public sealed class NodeCommandsTests : IAsyncDisposable
         _store = new FakeLeaderStore(_time) { Lock = new StoreLockState(Operation.LockKey, Operation.LockRevision, new LockHolder("it", "it")) };
         _store.Put(StoreKeys.Operation, new OperationDecision(Operation.Id, DecisionState.Running, "pg01", "pg02").ToJson());
         _agent = new NodeSupervisor(
-            Config.Nodes[0], new ClusterMembership(Config, Members.Unread), _server, _store, Substitute.For<IClusterPeers>(),
+            Config.Nodes[0], new ClusterMembership(Config, Members.Unread), _server, Substitute.For<IDataDirectory>(), _store, Substitute.For<IClusterPeers>(),
             new HealthWatch(Config, _store, _time, NullLogger<HealthWatch>.Instance), new FakeGuard(_time), _time, NullLogger<NodeSupervisor>.Instance, "1", "m");
     }
 

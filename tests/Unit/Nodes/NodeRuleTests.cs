@@ -155,7 +155,7 @@ public sealed class NodeRuleTests
     [InlineData(FailoverMode.Manual, NodeAction.None)]
     internal void For_a_leader_that_is_not_well_the_mode_decides(FailoverMode mode, NodeAction expected) => Assert.Equal(
         expected,
-        NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "pg01@2", "pg01@2", "-") with { HoldsLease = true, PublishedNode = "pg01", AnotherIsBetter = true, Mode = mode }));
+        NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "pg01@2", "pg01@2", "-") with { HoldsLease = true, PublishedNode = "pg01", Unfit = "it hangs", Mode = mode }));
 
     [Theory]
     [InlineData(NodeRole.Standby, NodeState.Running, "-")]
@@ -170,6 +170,56 @@ public sealed class NodeRuleTests
 
         Assert.Equal(NodeAction.None, NodeRule.Decide(situation));
         Assert.NotEqual(NodeAction.None, NodeRule.Decide(situation with { Suspended = false }));
+    }
+
+    [Theory]
+    [InlineData(NodeState.Starting)]
+    [InlineData(NodeState.Unknown)]
+    public void A_leader_that_serves_no_clients_steps_aside_when_it_is_overdue_or_fenced(NodeState state)
+    {
+        var silent = Situation(NodeRole.Primary, state, "pg01@2", "pg01@2", "Running:pg01>pg02@0") with { HoldsLease = true, Locked = true };
+        silent = silent with { Server = silent.Server with { PostmasterPid = 1 } };
+
+        Assert.Equal(NodeAction.None, NodeRule.Decide(silent));
+        Assert.Equal(NodeAction.StepAside, NodeRule.Decide(silent with { Unfit = "it hangs" }));
+        Assert.Equal(NodeAction.None, NodeRule.Decide(silent with { Unfit = "it hangs", Suspended = true }));
+        Assert.Equal(NodeAction.StepAside, NodeRule.Decide(silent with { Mode = FailoverMode.Manual, Decision = silent.Decision! with { Fences = true } }));
+        Assert.Equal(NodeAction.Lead, NodeRule.Decide(silent with { HoldsLease = false }));
+        Assert.Equal(NodeAction.Fence, NodeRule.Decide(silent with { HoldsLease = false, Leader = new LeaderRecord("pg02", 3, "t") }));
+    }
+
+    [Fact]
+    public void A_standby_that_the_key_names_is_promoted_only_onto_a_timeline_that_was_never_begun()
+    {
+        var elected = Situation(NodeRole.Standby, NodeState.Running, "pg01@3", "pg01@3", "-");
+        var diskWentBack = elected with { LastLeader = elected.LastLeader! with { Flushed = new Lsn(1) } };
+
+        Assert.Equal(NodeAction.None, NodeRule.Decide(Situation(NodeRole.Standby, NodeState.Running, "pg01@2", "pg01@2", "-")));
+        Assert.Equal(NodeAction.None, NodeRule.Decide(diskWentBack));
+        Assert.Equal(NodeAction.ReleaseLeadership, NodeRule.Decide(diskWentBack with { HoldsLease = true }));
+    }
+
+    [Fact]
+    public void A_primary_that_runs_behind_what_it_had_flushed_is_stopped()
+    {
+        var running = Situation(NodeRole.Primary, NodeState.Running, "-", "pg01@2", "-");
+        running = running with { LastLeader = running.LastLeader! with { Flushed = new Lsn(500) } };
+
+        Assert.Equal(NodeAction.FenceOutdated, NodeRule.Decide(running with { Server = running.Server with { Lsn = new Lsn(499) } }));
+        Assert.Equal(NodeAction.Lead, NodeRule.Decide(running with { Server = running.Server with { Lsn = new Lsn(500) } }));
+        Assert.Equal(NodeAction.Lead, NodeRule.Decide(running with { Server = running.Server with { Lsn = new Lsn(1), Timeline = 3 } }));
+    }
+
+    [Theory]
+    [InlineData("-", "pg01@2", false, NodeAction.Lead)]
+    [InlineData("pg01@3", "pg01@3", true, NodeAction.None)]
+    [InlineData("-", "pg02@2", false, NodeAction.None)]
+    [InlineData("pg02@2", "pg02@2", false, NodeAction.None)]
+    internal void A_server_that_is_being_restored_is_neither_promoted_nor_repointed(string leader, string last, bool holdsLease, NodeAction expected)
+    {
+        var situation = Situation(NodeRole.Standby, NodeState.NotStreaming, leader, last, "-") with { HoldsLease = holdsLease, Stranded = true };
+
+        Assert.Equal(expected, NodeRule.Decide(situation with { Server = situation.Server with { Restoring = true, PostmasterPid = 1 } }));
     }
 
     [Fact]
@@ -212,7 +262,7 @@ public sealed class NodeRuleTests
             StoppedByAgent = starting,
             OthersHadTheirChance = true,
             Stranded = true,
-            AnotherIsBetter = true,
+            Unfit = "it hangs",
         };
         var ours = situation with { Server = situation.Server with { SystemIdentifier = "7001" } };
 

@@ -38,7 +38,7 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
         _store.GetLockAsync(default!, Token).ReturnsForAnyArgs(new StoreLockState("/master/lock", 1, new LockHolder("ann", "")));
         _store.WatchAsync(default!, default, default, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.StoreUnavailable, "no watch"));
         _agent = new NodeSupervisor(
-            config.Nodes[0], new ClusterMembership(config, Members.Unread), _server, _store, Substitute.For<IClusterPeers>(), new HealthWatch(config, _store, TimeProvider.System, new RecordingLogger<HealthWatch>()), _guard,
+            config.Nodes[0], new ClusterMembership(config, Members.Unread), _server, Substitute.For<IDataDirectory>(), _store, Substitute.For<IClusterPeers>(), new HealthWatch(config, _store, TimeProvider.System, new RecordingLogger<HealthWatch>()), _guard,
             TimeProvider.System, _log, "1", "m");
     }
 

@@ -59,10 +59,16 @@ public sealed class DurabilityRuleTests
     [Fact]
     public void A_list_of_before_counts_as_long_as_it_is_on_record()
     {
-        var view = View("pg01/a pg02/b pg03/c", "ANY 1 (pg03)");
-        view = view with { Synchronous = view.Synchronous! with { Previous = SynchronousPolicyRecord.Parse("pg01", 1, "pg02") } };
+        var view = View("pg01/a pg02/a pg03/c", "ANY 1 (pg03)");
+        var before = SynchronousPolicyRecord.Parse("pg01", 1, "pg02");
 
-        Assert.False(DurabilityRule.Judge(view, Cluster, DurabilityScope.Node)[0].Survives);
+        Assert.True(Survives(null));
+        Assert.False(Survives(before));
+        Assert.True(Survives(before.EndedAt(new WalPosition(1, new Lsn(100)))));
+        Assert.False(Survives(before.EndedAt(new WalPosition(1, new Lsn(101)))));
+
+        bool Survives(SynchronousPolicyRecord? previous) =>
+            DurabilityRule.Judge(view with { Synchronous = view.Synchronous! with { Previous = previous } }, Cluster, DurabilityScope.Zone)[0].Survives;
     }
 
     [Fact]

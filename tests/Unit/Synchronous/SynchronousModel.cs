@@ -102,7 +102,7 @@ internal sealed class SynchronousModel
             if (upTo > 0)
             {
                 _acknowledged.Add((Math.Min(upTo, _written), _timeline));
-                if (list.Count > 0)
+                if (list.Count > 0 || _config.Mode == SynchronousMode.Availability)
                 {
                     _promised.Add((Math.Min(upTo, _written), _timeline));
                 }
@@ -163,7 +163,7 @@ internal sealed class SynchronousModel
         }
 
         var voters = Standbys.Where(n => n.IsUp).ToArray();
-        if (Decide(voters) is not { Winner: { } winner })
+        if (Decide(voters) is not { Winner: { } winner, Source: null })
         {
             return;
         }
@@ -187,7 +187,8 @@ internal sealed class SynchronousModel
             [.. others.Select(n => new SynchronousStandby(
                 n.Name, n.Domain, 0, true, voters.Contains(n) ? TimeSpan.MaxValue : null, voters.Contains(n) ? null : TimeSpan.MaxValue, TimeSpan.Zero) { IsVoter = n.IsVoter })],
             SynchronousList.None, _places);
-        _record = own.Of(_primary.Name, _timeline).Before(_record ?? SynchronousList.None.Of(old.Name, _timeline - 1));
+        var earlier = _record ?? SynchronousList.None.Of(old.Name, _timeline - 1);
+        _record = own.Of(_primary.Name, _timeline).Before(earlier.EndedAt(new WalPosition(_timeline - 1, new Lsn(_written))));
         (_enforced, _aloneSince, _looks, _isWritten) = (own, null, 0, true);
     }
 
@@ -201,7 +202,7 @@ internal sealed class SynchronousModel
         for (var mask = 1; mask < 1 << all.Length; mask++)
         {
             var voters = all.Where((_, i) => (mask & (1 << i)) != 0).ToArray();
-            if (Decide(voters) is not { Winner: { } name } verdict)
+            if (Decide(voters) is not { Winner: { } name, Source: null } verdict)
             {
                 continue;
             }
@@ -237,7 +238,10 @@ internal sealed class SynchronousModel
         [.. _nodes.Select(n => new ElectionNode(n.Name, n.Domain, 0, voters.Contains(n)
             ? new PostgresStatus { State = NodeState.NotStreaming, Role = NodeRole.Standby, Timeline = _timeline, Lsn = new Lsn(n.Flushed) }
             : null))],
-        new LastLeader(_primary.Name, _timeline, "t", new Lsn(_written)), _record ?? SynchronousList.None.Of(_primary.Name, _timeline), long.MaxValue));
+        new LastLeader(_primary.Name, _timeline, "t", new Lsn(_written)), _record ?? SynchronousList.None.Of(_primary.Name, _timeline), long.MaxValue)
+    {
+        Mode = _config.Mode,
+    });
 
     private sealed class Node(string name, string domain)
     {

@@ -1,4 +1,3 @@
-using System.Globalization;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
@@ -97,7 +96,7 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Leas
             Locked = store.Lock != 0,
             Starting = n.Starting,
             StoppedByAgent = n.StoppedByAgent,
-            AnotherIsBetter = n.Unwell,
+            Unfit = n.Unwell ? "it is not healthy" : null,
             OthersHadTheirChance = (look & Move.OthersHadTheirChance) != 0,
             Stranded = leader >= 0 && n.Upstream == leader && !Servers.IsPrefix(n, s.Nodes[leader]),
             Suspended = store.Suspended,
@@ -219,7 +218,7 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Leas
             return;
         }
 
-        if (n.Purpose == NodeAction.Recover && CrashRule.ReleasesLeadership(config, config.Nodes[n.Index], s.Store.Policy, LastAsPrimary(n), []))
+        if (n.Purpose == NodeAction.Recover && CrashRule.ReleasesLeadership(config, config.Nodes[n.Index], s.Store.Policy, LastAsPrimary(s, n), []))
         {
             Servers.Stop(n, NodeState.Crashed);
             Lease.Release(s, n);
@@ -268,11 +267,11 @@ internal sealed class AgentMoves(ProtocolSetup setup, ClusterConfig config, Leas
         }
     }
 
-    private static PostgresStatus? LastAsPrimary(ProtocolNode n) => n.SynchronousSeen < 0 ? null : new PostgresStatus
+    private static PostgresStatus? LastAsPrimary(ProtocolState s, ProtocolNode n) => n.StreamingSeen < 0 ? null : new PostgresStatus
     {
         State = NodeState.Running,
-        Standbys = [.. Enumerable.Range(0, n.SynchronousSeen).Select(m => new ReplicationPeer(
-            m.ToString(CultureInfo.InvariantCulture), "streaming", SyncState.Quorum, null, null, null))],
+        Standbys = [.. s.Nodes.Where(m => (n.StreamingSeen & (1 << m.Index)) != 0)
+            .Select(m => new ReplicationPeer(m.Name, "streaming", SyncState.Quorum, null, null, null))],
     };
 
     private static void Rejoin(ProtocolNode n, ProtocolNode upstream)

@@ -75,7 +75,7 @@ internal sealed class FaultMoves(ProtocolSetup setup) : IProtocolMoves
         n.Agent = AgentLife.Dead;
         Lease.Leave(n);
         (n.Take, n.Doing, n.Ballot, n.Votes, n.SteppingDown, n.ActingOn) = (null, AgentActivity.Nothing, null, [], 0, null);
-        (n.StoppedFor, n.StoppedByAgent, n.SynchronousSeen, n.Enforced) = (null, false, -1, true);
+        (n.StoppedFor, n.StoppedByAgent, n.StreamingSeen, n.Enforced) = (null, false, -1, true);
         (n.SeenNames, n.SeenTimeline, n.IsAlone, n.AloneSince, n.Written, n.ToEnforce) = (null, 0, false, null, null, null);
     }
 

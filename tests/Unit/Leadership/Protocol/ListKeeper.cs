@@ -16,14 +16,14 @@ internal sealed class ListKeeper(ProtocolSetup setup, ClusterConfig config)
 
         // What it sees of the server now it may judge only later.
         var mayHold = setup.FineSteps && n.NamesBefore is not null && s.Store.Policy?.Previous is not null;
-        return mayHold || !step.IsNothing || s.Store.Last is not { } last || last.Lsn != server.Lsn || last.Unguarded == n.Enforced || n.SynchronousSeen != Synchronous(server)
+        return mayHold || !step.IsNothing || s.Store.Last is not { } last || last.Lsn != server.Lsn || last.Unguarded == n.Enforced || n.StreamingSeen != Streaming(server)
             || (s.Store.Policy?.Previous is not null && (n.SeenNames, n.SeenTimeline, n.IsAlone, n.AloneSince) != (own.SeenNames, own.SeenTimeline, own.IsAlone, own.AloneSince));
     }
 
     /// <summary>One look of a leader at its list, and what it says in the store. What is to be enforced then is left to <see cref="Enforce"/>.</summary>
     public void Speak(ProtocolState s, ProtocolNode n, PostgresStatus server, int look, Lease seat)
     {
-        n.SynchronousSeen = Synchronous(server);
+        n.StreamingSeen = Streaming(server);
         var step = Next(s, n, server, look);
         if (n is { Enforced: true, Guarded: false } || (!n.Enforced && !setup.Rules.SaysSoBeforeItDisarms))
         {
@@ -82,10 +82,12 @@ internal sealed class ListKeeper(ProtocolSetup setup, ClusterConfig config)
         }
 
         var policy = own.Of(n.Name, timeline);
-        return setup.Rules.PoliciesAreJoined ? policy.Before(ballot.Policy ?? SynchronousPolicyRecord.Parse(ballot.Last?.Node ?? "", 0, "")) : policy;
+        var earlier = ballot.Policy ?? SynchronousList.None.Of(ballot.Last?.Node ?? "", 0);
+        return setup.Rules.PoliciesAreJoined ? policy.Before(earlier.EndedAt(new WalPosition(n.Timeline, Servers.Position(n)))) : policy;
     }
 
-    private static int Synchronous(PostgresStatus server) => server.Standbys.Count(p => p.SyncState is SyncState.Sync or SyncState.Quorum);
+    /// <summary>The standbys that stream, one bit for each node.</summary>
+    private static int Streaming(PostgresStatus server) => server.Standbys.Sum(p => 1 << ProtocolModel.Index(p.Name));
 
     private SynchronousStep Next(ProtocolState s, ProtocolNode n, PostgresStatus server, int look)
     {

@@ -55,8 +55,8 @@ internal sealed class ProtocolNode
 
     public string? StoppedFor { get; set; }
 
-    /// <summary>How many synchronous standbys it saw when it last saw its server serve; -1 when it has not.</summary>
-    public int SynchronousSeen { get; set; } = -1;
+    /// <summary>The standbys that streamed when it last saw its server serve, one bit each; -1 when it has not.</summary>
+    public int StreamingSeen { get; set; } = -1;
 
     // Its keeper of the list: the list it saw, whether it has been the only one in force since, and the list it wrote itself.
     public string? SeenNames { get; set; }

@@ -71,7 +71,9 @@ internal sealed class Lease(ProtocolSetup setup)
 
         if (take.Vouched)
         {
-            Invariants.HasAll(n, s.Acknowledged + s.Told, "takes over, vouched for,");
+            // What an earlier asynchronous failover gave up is not in the last leader's WAL.
+            var lastLeader = s.Nodes[ProtocolModel.Index(take.Ballot.Last!.Node)];
+            Invariants.HasAll(n, s.Acknowledged + string.Concat(s.Told.Where(lastLeader.Log.Contains)), "takes over, vouched for,");
         }
 
         var revision = ++store.Revision;

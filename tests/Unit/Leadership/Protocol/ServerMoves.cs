@@ -71,7 +71,9 @@ internal sealed class ServerMoves(ProtocolSetup setup) : IProtocolMoves
     private void Acknowledge(ProtocolState s, ProtocolNode n)
     {
         var (commit, waited) = NextToAcknowledge(s, n)!.Value;
-        if (waited)
+
+        // Only a cluster that is configured as asynchronous may lose a commit that waited for no standby.
+        if (waited || setup.Mode is SynchronousMode.Availability or SynchronousMode.Protection)
         {
             s.Acknowledged += commit;
             Invariants.LaterOnesHaveIt(s, n);

@@ -50,10 +50,22 @@ internal sealed class VoteMoves(ProtocolSetup setup, Lease seat, ListKeeper keep
     {
         var ballot = n.Ballot!;
         var verdict = setup.Elect(new ElectionSituation(
-            [.. n.Votes.Select((v, m) => new ElectionNode(ProtocolModel.Name(m), "", 0, v, "silence", null, s.Nodes[m].Unwell ? false : null))], ballot.Last, ballot.Policy, 100));
+            [.. n.Votes.Select((v, m) => new ElectionNode(ProtocolModel.Name(m), "", 0, v, "silence", null, s.Nodes[m].Unwell ? false : null))], ballot.Last, ballot.Policy, 100)
+        {
+            Mode = setup.Mode,
+        });
         var voters = n.Votes.Select((v, m) => (Vote: v, Name: ProtocolModel.Name(m))).Where(v => v.Vote?.Role == NodeRole.Standby).Select(v => v.Name).ToArray();
         (n.Ballot, n.Votes) = (null, []);
-        if (verdict.Winner == n.Name && n is { IsRunningStandby: true, ServerFrozen: false })
+        if (verdict.Winner != n.Name || n is not { IsRunningStandby: true, ServerFrozen: false })
+        {
+            return;
+        }
+
+        if (verdict.Source is { } source)
+        {
+            n.Upstream = ProtocolModel.Index(source.Name);
+        }
+        else
         {
             var decided = new OperationDecision((++s.Serial).ToString(CultureInfo.InvariantCulture), DecisionState.Promoted, ballot.Last!.Node, n.Name, n.Timeline + 1);
             seat.BeginTake(

@@ -1,0 +1,72 @@
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Nodes;
+
+/// <summary>Gathers the facts for <see cref="PrimaryStartRule"/>, and reports an objection in the log, the history and the node's state.</summary>
+internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directory)
+{
+    private static readonly TimeSpan BetweenQuestions = TimeSpan.FromMilliseconds(200);
+
+    private string? _logged;
+
+    /// <summary>Compares the stopped server with the record and with the reports in the store. Returns the objection, or null.</summary>
+    public async Task<string?> CompareWithStoreAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken) =>
+        Compare(server, last, await node.Store.GetReportsAsync(cancellationToken).ConfigureAwait(false));
+
+    /// <summary>
+    /// Compares the stopped server with what the other agents answer. After a power cut they start at about the same time, so they
+    /// get a few seconds; a node that stays away must not keep the primary down. Returns the objection, or null.
+    /// </summary>
+    public async Task<string?> CompareWithPeersAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(CrashRule.ChanceForOthers(node.Config), node.Time, cancellationToken);
+        var reports = await Task.WhenAll(node.Config.Nodes.Where(n => n.Name != node.Self.Name).Select(n => AskAsync(n.Name, limit.Token)))
+            .ConfigureAwait(false);
+        cancellationToken.ThrowIfCancellationRequested();
+        return Compare(server, last, reports.OfType<NodeReport>());
+    }
+
+    /// <summary>The node's report once it states all of its WAL, else its latest one when the token ends; null when it never answered.</summary>
+    private async Task<NodeReport?> AskAsync(string name, CancellationToken cancellationToken)
+    {
+        NodeReport? report = null;
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            try
+            {
+                report = await node.Peers.Node(name).GetStatusAsync(cancellationToken).ConfigureAwait(false);
+                if (report.Postgres is not { Role: NodeRole.Standby, State: NodeState.Stopped or NodeState.Crashed or NodeState.Starting })
+                {
+                    break;
+                }
+            }
+            catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+            {
+                // Its agent may be starting.
+            }
+
+            await Task.Delay(BetweenQuestions, node.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return report;
+    }
+
+    private string? Compare(PostgresStatus server, LastLeader? last, IEnumerable<NodeReport> others)
+    {
+        if (PrimaryStartRule.Objection(node.Self.Name, server, last, others, lsn => directory.WalReaches(server.Timeline, lsn)) is not { } objection)
+        {
+            return _logged = null;
+        }
+
+        var why = node.LastFailure = $"{node.Self.Name} does not start as the primary, because {objection}. "
+            + "It rejoins as a standby when another node leads; if none is elected, use Invoke-PgFailover -Force";
+        if (Interlocked.Exchange(ref _logged, objection) != objection)
+        {
+            NodeLog.StartRefused(node.Logger, why);
+        }
+
+        node.History.AddOnce(node.History.Describe("recover", why, node.History.Now) with { Outcome = OperationOutcome.NeedsOperator }, $"{server.Lsn}");
+        return objection;
+    }
+}

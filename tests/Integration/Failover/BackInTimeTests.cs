@@ -1,0 +1,163 @@
+using System.Globalization;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.State;
+using PgCluster.Engine.Topology;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Failover;
+
+/// <summary>A disk or etcd returns with an earlier state, by accident or because an operator restores it.</summary>
+[Collection<ShortDeadlinesCluster>]
+[Trait("Run", "all")]
+public sealed class BackInTimeTests(ShortDeadlinesLab lab)
+{
+    private static CancellationToken Token => ClusterLab.Token;
+
+    private string Snapshot => Path.Combine(lab.Info.Path, "snapshot");
+
+    [Fact]
+    public async Task A_primary_that_returns_with_less_wal_than_is_on_record_does_not_lead()
+    {
+        var nodes = await RollPrimaryBackAsync("recorded");
+        var history = await lab.Cluster.GetHistoryAsync(Token);
+
+        await lab.PowerOnAsync(nodes[0]);
+        await lab.UntilRecordedAsync(history, "recover", "gone back in time");
+        await lab.PowerOnAsync(nodes[1..]);
+
+        await lab.EveryNodeHasAsync("recorded", 5000);
+    }
+
+    [Fact]
+    public async Task A_primary_that_returns_with_less_wal_than_a_standby_does_not_lead()
+    {
+        var nodes = await RollPrimaryBackAsync("unrecorded");
+
+        // As an agent of an earlier version leaves it.
+        var last = (await lab.Store.GetLastLeaderAsync(Token))! with { Flushed = null, Replicated = null };
+        await lab.Store.PutAsync(StoreKeys.LastLeader, last.ToJson(), null, Token);
+        await lab.PowerOnAsync(nodes);
+
+        await lab.EveryNodeHasAsync("unrecorded", 5000);
+    }
+
+    [Fact]
+    public async Task A_primary_that_another_program_starts_with_less_wal_is_stopped_and_reinitialized()
+    {
+        var nodes = await RollPrimaryBackAsync("started");
+        var history = await lab.Cluster.GetHistoryAsync(Token);
+
+        await lab.StartByHandAsync(nodes[0]);
+        await lab.PowerOnAsync(nodes[0]);
+        await lab.UntilRecordedAsync(history, "step-down", "gone back in time");
+        await lab.PowerOnAsync(nodes[1..]);
+
+        await lab.EveryNodeHasAsync("started", 5000);
+    }
+
+    [Fact]
+    public async Task After_a_restore_of_etcd_the_node_with_the_most_wal_leads_and_the_poolers_follow()
+    {
+        var first = (await lab.SettledNodesAsync())[0];
+        var snapshot = Path.Combine(lab.Info.Path, "etcd.snapshot");
+        await EtcdToolAsync("etcdctl", "--endpoints", lab.Config.Etcd.Endpoints[0], "snapshot", "save", snapshot);
+        var second = (await lab.FailOverAsync(new FailoverRequest())).NewPrimary!;
+        await lab.SettledNodesAsync();
+        await lab.PowerOffAsync(first);
+        await lab.InsertAsync(second, "after_snapshot", 5000);
+        var postmaster = lab.Postmaster(second);
+
+        var options = (await File.ReadAllTextAsync($"/proc/{lab.Process(lab.EtcdName).Pid}/cmdline", Token)).Split('\0');
+        await lab.KillAsync(lab.EtcdName);
+        await Poll.UntilAsync("the primary has stopped", () => !postmaster.IsRunning);
+        await lab.PowerOnAsync(first);
+        await RestoreEtcdAsync(snapshot, options);
+        await lab.StartAgainAsync(lab.EtcdName);
+
+        await lab.EveryNodeHasAsync("after_snapshot", 5000);
+
+        // Every watch is alive again, although etcd has not reached its former revision.
+        await lab.SettledNodesAsync();
+        var third = (await lab.FailOverAsync(new FailoverRequest())).NewPrimary!;
+        Assert.Equal(lab.PortOf(third), await lab.WriteThroughAsync("app"));
+    }
+
+    [Fact]
+    public async Task A_restore_to_a_point_in_time_is_left_alone_until_it_ends()
+    {
+        var nodes = await lab.SettledNodesAsync();
+        var (primary, data) = (nodes[0], lab.DataOf(nodes[0]));
+        await lab.InsertAsync(primary, "restored", 100);
+        var backup = Path.Combine(lab.Info.Path, primary, "backup");
+        await lab.RunAsync(
+            "pg_basebackup", "-h", "127.0.0.1", "-p", lab.PortOf(primary).ToString(CultureInfo.InvariantCulture), "-U", "replicator", "-D", backup, "-c", "fast");
+        await lab.SqlAsync(primary, "DROP TABLE restored");
+
+        await lab.Cluster.SuspendAsync(TimeSpan.FromMinutes(5), "a restore", "it@here", false, Token);
+        try
+        {
+            await lab.EndPostmasterAsync(primary, UnixSignal.Interrupt);
+            await File.AppendAllTextAsync(Path.Combine(backup, "postgresql.auto.conf"), "restore_command = 'false'\nrecovery_target = 'immediate'\n", Token);
+            await File.WriteAllTextAsync(Path.Combine(backup, "recovery.signal"), "", Token);
+            ClusterLab.Account?.Own(Path.Combine(backup, "recovery.signal"));
+            Directory.Move(data, data + ".dropped");
+            Directory.Move(backup, data);
+            await lab.StartByHandAsync(primary);
+
+            await Task.Delay(lab.Config.Agent.ProbeInterval * 5, Token);
+            Assert.Equal("paused", await lab.SqlAsync(primary, "SELECT pg_get_wal_replay_pause_state()"));
+            await lab.SqlAsync(primary, "SELECT pg_wal_replay_resume()");
+            await lab.EveryNodeHasAsync("restored", 100);
+        }
+        finally
+        {
+            await lab.Cluster.ResumeAsync("it@here", false, Token);
+        }
+
+        Assert.Equal(primary, await lab.PrimaryAsync());
+        await lab.SqlAsync(primary, "ALTER SYSTEM RESET restore_command", "ALTER SYSTEM RESET recovery_target");
+    }
+
+    /// <summary>Restores a snapshot under the member's own name and addresses, which <paramref name="options"/> has.</summary>
+    private static async Task RestoreEtcdAsync(string snapshot, string[] options)
+    {
+        string[] kept = ["--name", "--data-dir", "--initial-cluster", "--initial-cluster-token", "--initial-advertise-peer-urls"];
+        Directory.Delete(ValueOf("--data-dir"), recursive: true);
+
+        // etcd 3.6 has moved the command to etcdutl.
+        await EtcdToolAsync(
+            File.Exists("/usr/bin/etcdutl") ? "etcdutl" : "etcdctl", ["snapshot", "restore", snapshot, .. kept.Select(name => $"{name}={ValueOf(name)}")]);
+
+        string ValueOf(string option) => options[Array.IndexOf(options, option) + 1];
+    }
+
+    private static Task<string> EtcdToolAsync(string program, params string[] arguments) => ProgramRunner.RunCheckedAsync(
+        new ProgramCommand(program, arguments) { Account = ClusterLab.Account, WorkingDirectory = "/" },
+        Reason.PlaygroundFailed, Poll.Budget, TimeProvider.System, Token);
+
+    /// <summary>Commits 5,000 rows, switches every node off, and gives the primary a disk with 100 of them. Returns the primary first.</summary>
+    private async Task<string[]> RollPrimaryBackAsync(string table)
+    {
+        var nodes = await lab.SettledNodesAsync();
+        await lab.InsertAsync(nodes[0], table, 100);
+
+        // Suspended, because a copy can take longer than a primary may hang.
+        await lab.Cluster.SuspendAsync(TimeSpan.FromMinutes(5), "a snapshot", "it@here", false, Token);
+        using (NodeFaults.Freeze(lab.Process("agent-" + nodes[0])))
+        using (lab.Hang(nodes[0]))
+        {
+            await NodeFaults.CopyAsync(lab.DataOf(nodes[0]), Snapshot);
+        }
+
+        await lab.SettledNodesAsync();
+        await lab.Cluster.ResumeAsync("it@here", false, Token);
+        await Poll.UntilAsync("the leader is guarded again", async () => await lab.Store.GetLastLeaderAsync(Token) is { Unguarded: false });
+        await lab.InsertAsync(nodes[0], table, 4900);
+        var written = Lsn.Parse(await lab.SqlAsync(nodes[0], "SELECT pg_current_wal_flush_lsn()::text"));
+        await Poll.UntilAsync("the leader has recorded its position", async () => (await lab.Store.GetLastLeaderAsync(Token))?.Lsn >= written);
+        await lab.PowerOffAsync([.. Enumerable.Reverse(nodes)]);
+        await NodeFaults.CopyAsync(Snapshot, lab.DataOf(nodes[0]));
+        await lab.UntilNoLeaderAsync();
+        return nodes;
+    }
+}

@@ -1,0 +1,47 @@
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Nodes;
+
+namespace PgCluster.Tests.Unit.Leadership;
+
+/// <summary>pg01 is down on timeline 2. Its latest checkpoint is at 100, and its WAL ends at 500.</summary>
+public sealed class PrimaryStartRuleTests
+{
+    private static readonly PostgresStatus Server = new() { State = NodeState.Crashed, Role = NodeRole.Primary, Timeline = 2, Lsn = new Lsn(100) };
+
+    [Theory]
+    [InlineData("pg01", 2, 500, true)]
+    [InlineData("pg01", 2, 501, false)]
+    [InlineData("pg01", 3, 200, false)]
+    // A restore by hand ends on a new timeline.
+    [InlineData("pg01", 1, 900, true)]
+    [InlineData("pg02", 1, 900, true)]
+    public void The_wal_must_reach_what_the_server_had_flushed(string leader, int timeline, ulong flushed, bool starts) =>
+        Assert.Equal(starts, Objection(new LastLeader(leader, timeline, "t") { Flushed = new Lsn(flushed) }) is null);
+
+    [Theory]
+    [InlineData(2, 500, null, true)]
+    [InlineData(2, 501, null, false)]
+    [InlineData(3, 200, null, false)]
+    [InlineData(1, 900, null, true)]
+    // That node led on a timeline of the same number, and was replaced.
+    [InlineData(2, 900, 2, true)]
+    public void No_other_node_may_be_ahead(int timeline, ulong lsn, int? replaced, bool starts)
+    {
+        var other = new NodeReport("pg02", Server with { Timeline = timeline, Lsn = new Lsn(lsn) }, "1", default);
+
+        Assert.Equal(starts, Objection(new LastLeader("pg01", 2, "t") { ReplacedTimeline = replaced }, other) is null);
+        Assert.Null(Objection(null, other with { Postgres = other.Postgres with { SystemIdentifier = "of another cluster" } }));
+    }
+
+    [Fact]
+    public void A_new_term_of_the_same_server_keeps_what_is_on_record()
+    {
+        var before = new LastLeader("pg01", 2, "t", new Lsn(600), Left: "it crashed") { Flushed = new Lsn(500), ReplacedTimeline = 1 };
+
+        Assert.Equal(before with { Left = null }, LastLeader.Resumed("pg01", 2, new Lsn(100), before));
+        Assert.Equal((null, 2), LastLeader.Resumed("pg01", 3, new Lsn(100), before) is var restored ? (restored.Flushed, restored.ReplacedTimeline) : default);
+    }
+
+    private static string? Objection(LastLeader? last, params NodeReport[] others) =>
+        PrimaryStartRule.Objection("pg01", Server, last, others, lsn => lsn.Value <= 500);
+}
