@@ -12,7 +12,7 @@ namespace PgCluster.Tests.Integration.Upgrade;
 /// <summary>Agents and proxies of the first release and today's in one cluster, as they are while an upgrade rolls, and while it is taken back.</summary>
 [Trait("Run", "soak")]
 [Collection(nameof(ReleasedAgent))]
-public sealed class MixedVersionTests(UpgradeLab lab, ReleasedAgent released) : IClassFixture<UpgradeLab>, IClassFixture<ReleasedAgent>
+public sealed class MixedVersionTests(UpgradeLab lab, FirstRelease released) : IClassFixture<UpgradeLab>, IClassFixture<FirstRelease>
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -28,7 +28,7 @@ public sealed class MixedVersionTests(UpgradeLab lab, ReleasedAgent released) : 
         {
             foreach (var daemon in new[] { "agent-pg02", "agent-pg01", "proxy-pg01", "proxy-app" })
             {
-                await FollowAsync(daemon, old);
+                await lab.ReplaceAsync(daemon, old);
             }
 
             await UnnoticedAsync(meter);
@@ -59,8 +59,8 @@ public sealed class MixedVersionTests(UpgradeLab lab, ReleasedAgent released) : 
         // The leader's agent is an old one now: today's follows it, and the old one that.
         await using (var meter = await lab.StartWritersAsync(8))
         {
-            await FollowAsync("agent-pg01", null);
-            await FollowAsync("agent-pg01", old);
+            await lab.ReplaceAsync("agent-pg01", null);
+            await lab.ReplaceAsync("agent-pg01", old);
             Assert.Equal("pg01", LeaderRecord.FromJson((await lab.Store.GetAsync(StoreKeys.Leader, Token))?.Value)?.Node);
             await UnnoticedAsync(meter);
         }
@@ -74,15 +74,6 @@ public sealed class MixedVersionTests(UpgradeLab lab, ReleasedAgent released) : 
         }
 
         await TakeOverAsync("pg03");
-    }
-
-    private async Task FollowAsync(string daemon, string? program)
-    {
-        var before = lab.Process(daemon);
-        await lab.StartAgainAsync(daemon, program: program);
-        await Poll.UntilAsync($"the {daemon} before has ended", () => !before.IsRunning);
-        Assert.True(lab.Process(daemon).IsRunning, $"{daemon} has not followed");
-        await lab.WaitUntilSoundAsync();
     }
 
     private async Task FailOverAsync(string target)

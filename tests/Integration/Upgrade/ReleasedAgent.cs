@@ -3,12 +3,11 @@ using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Upgrade;
 
-/// <summary>The agent of the first release, built once from the repository's own history: what is installed in the field has to work beside today's.</summary>
-public sealed class ReleasedAgent : IAsyncLifetime
+/// <summary>The agent of a release, built once from the repository's own history: what is installed in the field has to work beside today's.</summary>
+/// <param name="release">The release's commit.</param>
+public abstract class ReleasedAgent(string release) : IAsyncLifetime
 {
-    private const string Release = "ea5a2a7";
-
-    private readonly string _folder = Path.Combine(AppContext.BaseDirectory, $"released-{Release}");
+    private readonly string _folder = Path.Combine(AppContext.BaseDirectory, $"released-{release}");
     private string? _missing;
 
     /// <summary>Its program.</summary>
@@ -24,7 +23,7 @@ public sealed class ReleasedAgent : IAsyncLifetime
         var source = Path.Combine(_folder, "source");
         Directory.CreateDirectory(source);
         var repository = AppContext.BaseDirectory[..AppContext.BaseDirectory.IndexOf($"{Path.DirectorySeparatorChar}artifacts{Path.DirectorySeparatorChar}", StringComparison.Ordinal)];
-        _missing = await RunAsync("git", "-C", repository, "archive", "--output", source + ".tar", Release)
+        _missing = await RunAsync("git", "-C", repository, "archive", "--output", source + ".tar", release)
             ?? await RunAsync("tar", "-xf", source + ".tar", "-C", source)
             ?? await RunAsync("dotnet", "publish", Path.Combine(source, "src", "PgCluster.Agent"), "-c", "Release", "-o", Path.Combine(_folder, "new"));
         if (_missing is null)
@@ -34,14 +33,21 @@ public sealed class ReleasedAgent : IAsyncLifetime
         }
     }
 
-    public ValueTask DisposeAsync() => ValueTask.CompletedTask;
+    /// <summary>False where it cannot be built, as in a clone without history.</summary>
+    internal bool Exists => _missing is null;
+
+    public ValueTask DisposeAsync()
+    {
+        GC.SuppressFinalize(this);
+        return ValueTask.CompletedTask;
+    }
 
     /// <summary>Skips the test that calls it, with the reason, where it cannot be built.</summary>
     internal void Require()
     {
         if (_missing is not null)
         {
-            Assert.Skip($"there is no agent of release {Release}: {_missing}");
+            Assert.Skip($"there is no agent of release {release}: {_missing}");
         }
     }
 
@@ -54,3 +60,9 @@ public sealed class ReleasedAgent : IAsyncLifetime
         return process.ExitCode == 0 ? null : $"{program} failed: {string.Concat(output).Trim()}";
     }
 }
+
+/// <summary>The first release.</summary>
+public sealed class FirstRelease() : ReleasedAgent("ea5a2a7");
+
+/// <summary>The release before this one.</summary>
+public sealed class PreviousRelease() : ReleasedAgent("d8fa9a2");

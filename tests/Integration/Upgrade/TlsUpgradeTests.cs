@@ -7,7 +7,7 @@ namespace PgCluster.Tests.Integration.Upgrade;
 /// <summary>A cluster that the first release has begun under TLS, and whose daemons are replaced one after the other.</summary>
 [Trait("Run", "soak")]
 [Collection(nameof(ReleasedAgent))]
-public sealed class TlsUpgradeTests(ReleasedAgent released) : IClassFixture<ReleasedAgent>
+public sealed class TlsUpgradeTests(FirstRelease released) : IClassFixture<FirstRelease>
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Upgrade;
 
@@ -18,6 +19,16 @@ public class UpgradeLab : ClusterLab
 
     /// <summary>Where a daemon of the cluster finds the one before it.</summary>
     public string DirectoryOf(string daemon) => Path.Combine(_directory, Config.Name, daemon);
+
+    /// <summary>Starts a program that takes the work of a running daemon over; null for the program that the lab was made with.</summary>
+    public async Task ReplaceAsync(string daemon, string? program)
+    {
+        var before = Process(daemon);
+        await StartAgainAsync(daemon, program: program);
+        await Poll.UntilAsync($"the {daemon} before has ended", () => !before.IsRunning);
+        Assert.True(Process(daemon).IsRunning, $"{daemon} has not followed");
+        await WaitUntilSoundAsync();
+    }
 
     /// <summary>For how long nobody accepted at each upgrade of an agent, as the two processes have logged it.</summary>
     public IReadOnlyList<TimeSpan> Gaps(string name)

@@ -1,0 +1,57 @@
+using PgCluster.Engine.State;
+using PgCluster.Playground;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Upgrade;
+
+/// <summary>A cluster whose daemons are those of the previous release, which therefore wrote everything in etcd.</summary>
+public sealed class PreviousReleaseLab : UpgradeLab
+{
+    internal PreviousRelease Release { get; } = new();
+
+    protected override Dictionary<string, string> Settings => new(base.Settings) { ["synchronous.mode"] = "availability" };
+
+    protected override async Task<string> FindAgentAsync()
+    {
+        await Release.InitializeAsync();
+        return Release.Exists ? Release.Program : TestAgent.Path;
+    }
+}
+
+[Trait("Run", "all")]
+[Collection(nameof(ReleasedAgent))]
+public sealed class PreviousReleaseTests(PreviousReleaseLab lab) : IClassFixture<PreviousReleaseLab>
+{
+    private static CancellationToken Token => ClusterLab.Token;
+
+    [Fact]
+    public async Task A_cluster_of_the_previous_release_is_upgraded_in_place_under_clients_and_fails_over_meanwhile()
+    {
+        lab.Release.Require();
+        var (current, _) = await AgentProgram.PrepareAsync(
+            TestAgent.Path, ClusterLab.Account, Path.Combine(lab.Info.Path, "current"), TimeProvider.System, Token);
+        var nodes = await lab.SettledNodesAsync();
+        await using var meter = await lab.StartWritersAsync(8);
+
+        // To an upgraded node, whose records the old agents must read, and back to an old one.
+        await lab.ReplaceAsync("agent-" + nodes[1], current);
+        await lab.FailOverWhenReadyAsync(nodes[1]);
+        await lab.SettledNodesAsync();
+        Assert.NotNull((await lab.Store.GetLastLeaderAsync(Token))!.Flushed);
+        await lab.FailOverWhenReadyAsync(nodes[0]);
+        await lab.SettledNodesAsync();
+        Assert.Null((await lab.Store.GetLastLeaderAsync(Token))!.Flushed);
+
+        var daemons = lab.Info.Processes.Select(p => p.Name).Where(name => name.Split('-')[0] is "agent" or "proxy" && name != "agent-" + nodes[1]);
+        foreach (var daemon in daemons)
+        {
+            await lab.ReplaceAsync(daemon, current);
+        }
+
+        var gap = await meter.StopAsync(CancellationToken.None);
+        Assert.True(gap.ClientErrors == 0, string.Join("; ", gap.Errors));
+        Assert.Equal((0L, 0L, nodes[0]), (gap.LostCommits, gap.DoubledCommits, await lab.PrimaryAsync()));
+        await Poll.UntilAsync("the leader records its flush position", async () => (await lab.Store.GetLastLeaderAsync(Token))?.Flushed is not null);
+    }
+}
