@@ -55,13 +55,23 @@ internal sealed record ConfigurationDraft
             flags["etcd.endpoints"] = string.Join(',', EtcdEndpoints);
         }
 
-        var config = ConfigBinder.Bind(new ConfigSources
+        var sources = new ConfigSources
         {
             File = TomlReader.ParseUtf8(Encoding.UTF8.GetBytes(toml.ToString()), ""),
             Flags = flags,
             Environment = Environment.GetEnvironmentVariables().Cast<System.Collections.DictionaryEntry>()
                 .ToDictionary(e => (string)e.Key, e => (string?)e.Value ?? "", StringComparer.Ordinal),
-        }).Config;
+        };
+        var loaded = ConfigBinder.Bind(sources);
+        var config = loaded.Config;
+
+        // The option's default is manual, which existing files rely on. A new cluster gets quorum commit where it can have it.
+        if (loaded.Origins["synchronous.mode"].Source == ConfigSource.Default && config.Manager == ClusterManager.Native
+            && Math.Min(nodes.Length, config.Roles.Voters) > config.Synchronous.Standbys)
+        {
+            config = config with { Synchronous = config.Synchronous with { Mode = SynchronousMode.Availability } };
+        }
+
         return ConfigRenderer.Render(config, comments: true);
     }
 

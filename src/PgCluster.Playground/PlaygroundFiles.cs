@@ -60,7 +60,7 @@ internal static class PlaygroundFiles
     internal static string SynchronousStandbys(PlaygroundState state, string server)
     {
         var others = state.Servers.Where(other => other.Name != server).Select(other => $"\"{other.Name}\"").ToList();
-        return state is { Synchronous: true, Manager: ClusterManager.Native } && others.Count > 0 ? $"FIRST 1 ({string.Join(", ", others)})" : "";
+        return state is { Synchronous: true, Manager: ClusterManager.Native } && others.Count > 0 ? $"ANY 1 ({string.Join(", ", others)})" : "";
     }
 
     /// <summary>PgBouncer's template: {{.Host}} and {{.Port}} are the primary's; after a switchover they and {{.Database}} are the other database's.</summary>

@@ -45,7 +45,7 @@ Describe 'Cmdlets on a cluster' -Tag Cluster {
     BeforeAll { Wait-Calm }
 
     It 'all know a node in any letter case' {
-        $standby = (Get-PgClusterNode | Where-Object SyncState -EQ 'Sync').Name.ToUpperInvariant()
+        $standby = (Get-PgClusterNode | Where-Object Role -EQ 'Standby')[0].Name.ToUpperInvariant()
         $takers.Count | Should -BeGreaterThan 10
         foreach ($cmdlet in $takers) {
             $more = ($needs[$cmdlet.Name] ?? @{}) + ($cmdlet.Parameters.ContainsKey('WhatIf') ? @{ WhatIf = $true } : @{})
@@ -114,7 +114,7 @@ Describe 'Invoke-PgMaintenance' -Tag Cluster {
 
     It 'restarts three nodes in turn under 16 writers, without an error or a lost commit' {
         $nodes = Get-PgClusterNode
-        $order = 'Potential', 'Sync', 'None' | ForEach-Object { ($nodes | Where-Object SyncState -EQ $_).Name }
+        $order = 'Quorum', 'None' | ForEach-Object { ($nodes | Where-Object SyncState -EQ $_).Name }
         $before = (Get-PgPlayground $name).Servers.Pid
         $done = Invoke-PgMaintenance * -Writers 16 -Confirm:$false 3> $null {
             Get-PgClusterNode | Where-Object Suspended

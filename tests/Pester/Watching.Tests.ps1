@@ -176,10 +176,10 @@ Describe 'A cluster that is watched' -Tag Cluster {
     }
 
     It 'is called a split brain when two nodes accept writes, until one does not any more' {
-        Wait-Until { (Get-PgClusterNode).SyncState -contains 'Potential' -and (Test-PgFailover) } 'the cluster to be calm'
+        Wait-Until { (Get-PgClusterNode).SyncState -contains 'Quorum' -and (Test-PgFailover) } 'the cluster to be calm'
         $nodes = Get-PgClusterNode
         $primary = ($nodes | Where-Object Role -EQ 'Primary').Name
-        $other = ($nodes | Where-Object SyncState -EQ 'Potential' | Select-Object -First 1).Name
+        $other = ($nodes | Where-Object SyncState -EQ 'Quorum' | Select-Object -Last 1).Name
         $agent = (Get-PgPlayground $name).Processes | Where-Object Name -EQ "agent-$other"
         $watch = Start-Watch Watch-PgPrimary
 

@@ -1,5 +1,6 @@
 using System.Net;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Synchronous;
 
 namespace PgCluster.Engine.Membership;
 
@@ -38,10 +39,17 @@ internal sealed record NewServerOrder(string Operation, string Locale, string En
             // With the default of 5 s a standby may come back that late after its primary did, and commits wait for it.
             "wal_retrieve_retry_interval = 200ms",
             "password_encryption = 'scram-sha-256'",
+            .. QuorumCommit(config),
         ];
 
         static string Text(int number) => number.ToString(System.Globalization.CultureInfo.InvariantCulture);
     }
+
+    /// <summary>In the other modes the leader writes the list. Every node gets this line, and a primary's own name does not count.</summary>
+    private static string[] QuorumCommit(ClusterConfig config) =>
+        config.Synchronous.Mode == SynchronousMode.Manual && config.Nodes.Where(n => !n.NoFailover).Select(n => n.Name).ToArray() is { Length: > 1 } names
+            ? [$"synchronous_standby_names = '{new SynchronousList(SynchronousMethod.Any, 1, names).Text}'"]
+            : [];
 }
 
 /// <summary>

@@ -24,7 +24,8 @@ public sealed class PgcmTests(ClusterLab lab)
     public async Task PG_32_its_pipeline_moves_the_primary_and_no_client_notices()
     {
         await lab.WaitUntilSoundAsync();
-        var sync = (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.SyncState == SyncState.Sync);
+        var synchronous = (await lab.Cluster.GetNodesAsync(Token)).Where(n => n.SyncState == SyncState.Quorum).ToArray();
+        ClusterNode next;
         await using var meter = await lab.StartWritersAsync(8);
         var agents = Agents();
         foreach (var agent in agents)
@@ -39,7 +40,8 @@ public sealed class PgcmTests(ClusterLab lab)
             Assert.All(await NodePoolersAsync(), p => Assert.Equal(PoolerState.Paused, p.State));
 
             var migrated = await CallAsync(agents[^1], a => a.migrateAsync(new Empty(), cancellationToken: Token));
-            Assert.Equal((sync.Name, $"{sync.Host}:{sync.Port}"), (migrated.MigratingTo, migrated.Address));
+            next = Assert.Single(synchronous, n => n.Name == migrated.MigratingTo);
+            Assert.Equal($"{next.Host}:{next.Port}", migrated.Address);
             Assert.Equal(migrated.Address, (await lab.Store.GetAsync("/master", Token))!.Value);
 
             await CallAsync(agents[0], a => a.unmigrateAsync(new Empty(), cancellationToken: Token));
@@ -47,7 +49,7 @@ public sealed class PgcmTests(ClusterLab lab)
         }
 
         await lab.WaitUntilSoundAsync();
-        Assert.Equal(sync.Name, await lab.PrimaryAsync());
+        Assert.Equal(next.Name, await lab.PrimaryAsync());
         var gap = await meter.StopAsync(CancellationToken.None);
         Assert.True(gap.ClientErrors == 0, string.Join("; ", gap.Errors));
         Assert.Equal((0L, 0L), (gap.LostCommits, gap.DoubledCommits));

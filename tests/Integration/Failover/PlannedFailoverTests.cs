@@ -67,7 +67,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
-        var async = (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.SyncState == SyncState.Potential).Name;
+        var async = (await lab.Cluster.GetNodesAsync(Token)).Last(n => n.Role == NodeRole.Standby).Name;
         await using var client = new NpgsqlConnection(lab.ConnectionString(async));
         await client.OpenAsync(Token);
         await ExecuteAsync(client, "BEGIN; CREATE TABLE IF NOT EXISTS it_open (n int); INSERT INTO it_open VALUES (1)");

@@ -71,8 +71,8 @@ public sealed class PlaygroundFilesTests
     }
 
     [Theory]
-    [InlineData("pg01", """FIRST 1 ("pg02", "pg03")""")]
-    [InlineData("pg03", """FIRST 1 ("pg01", "pg02")""")]
+    [InlineData("pg01", """ANY 1 ("pg02", "pg03")""")]
+    [InlineData("pg03", """ANY 1 ("pg01", "pg02")""")]
     public void Every_server_waits_for_one_of_the_others(string server, string expected)
     {
         Assert.Equal(expected, PlaygroundFiles.SynchronousStandbys(State, server));
