@@ -19,7 +19,7 @@ function Invoke-Page([string] $File) {
 
 function Get-Expiry { Test-PgCluster -Detailed | Where-Object Name -EQ CertificateExpiry | ForEach-Object { "$($_.Status) $($_.Evidence)" } }
 
-function Get-Metric([string] $Folder) { curl -sS --noproxy 10.0.0.11 --cacert "$Folder/ca.pem" --cert "$Folder/host.pem" --key "$Folder/host.key" https://10.0.0.11:8009/metrics }
+function Get-Metric([string] $Folder) { curl -sS --noproxy 10.0.0.11 --cacert "$Folder/ca.pem" --cert "$Folder/host.pem" --key "$Folder/host.key" https://10.0.0.11:8433/metrics }
 
 $seen = [ordered]@{}
 try {
@@ -74,7 +74,7 @@ try {
     . Invoke-Page (Join-Path $Page '..' 'certificates.md')
     $seen.Renewed = Get-Expiry
     $seen.Issued = openssl x509 -noout -serial -in cluster-ca/pg01/host.pem
-    $seen.Served = 8432, 8009, 2379 | ForEach-Object { sh -c "openssl s_client -connect 10.0.0.11:$_ </dev/null 2>/dev/null | openssl x509 -noout -serial" }
+    $seen.Served = 8432, 8433, 2379 | ForEach-Object { sh -c "openssl s_client -connect 10.0.0.11:$_ </dev/null 2>/dev/null | openssl x509 -noout -serial" }
     $seen.IssuedToEtcd = openssl x509 -noout -serial -in etcd-ca/pg01/host.pem
     $seen.PidsAfter = (Get-PgDaemon).Pid
 }
