@@ -74,11 +74,17 @@ internal sealed class ArchiveQueue(string dataDirectory, long segmentBytes, OsAc
 
         Remember(queued);
         queued.ForEach(Queue);
-        var first = segments.Select(BeginOf).Min() ?? end;
-        var gap = position < first
-            ? RecordGap($"WAL segments {NameAt(from)} to {NameAt(new Lsn(first.Value - _segment))} were not archived before a failover")
-            : null;
+        var missing = NamesUntilEnd().Except(segments, StringComparer.Ordinal).ToList();
+        var gap = missing.Count > 0 ? RecordGap($"WAL segments {missing[0]} to {missing[^1]} were not archived before a failover") : null;
         return (queued.Count, gap);
+
+        IEnumerable<string> NamesUntilEnd()
+        {
+            for (var begin = position ?? end; begin < end; begin = new Lsn(begin.Value + _segment))
+            {
+                yield return NameAt(begin);
+            }
+        }
     }
 
     /// <summary>Notes that the archive may have these files already, and those that wait now.</summary>

@@ -24,11 +24,9 @@ internal sealed partial class LocalPostgresServer
     public async Task WatchInheritedWalAsync(CancellationToken cancellationToken)
     {
         const string Sql = """
-            SELECT concat_ws(' ', archived_count, failed_count, coalesce(last_failed_wal, ''),
-              coalesce((SELECT min(pid) FROM pg_stat_activity WHERE backend_type = 'archiver'), 0))
-            FROM pg_stat_archiver WHERE NOT pg_is_in_recovery()
+            SELECT concat_ws(' ', archived_count, failed_count, coalesce(last_failed_wal, '')) FROM pg_stat_archiver WHERE NOT pg_is_in_recovery()
             """;
-        if (_archiving?.Queue is not { } queue)
+        if (_archiving is not { Queue: { } queue, Postmaster: var postmaster })
         {
             return;
         }
@@ -40,7 +38,7 @@ internal sealed partial class LocalPostgresServer
             return;
         }
 
-        if ((await RunSqlAsync(Sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false))?.Split(' ') is not [_, _, _, _] row)
+        if ((await RunSqlAsync(Sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false))?.Split(' ') is not [_, _, _] row)
         {
             return;
         }
@@ -65,8 +63,12 @@ internal sealed partial class LocalPostgresServer
 
         if (actions.Exists(one => one.Action != RefusalAction.None))
         {
-            // After a failure the archiver sleeps for a minute.
-            ProcessIdentity.Find((int)Number(row[3]))?.Signal(UnixSignal.User1);
+            // After a failure the archiver sleeps for a minute. Version 13 does not list it in pg_stat_activity, and the signal does
+            // nothing to a session of a role with that name.
+            foreach (var archiver in ProcessTree.ChildrenTitled(postmaster.Pid, "archiver"))
+            {
+                archiver.Signal(UnixSignal.User1);
+            }
         }
 
         if (actions.Exists(one => one.Action == RefusalAction.SetAside) && ArchiveQueue.Waiting(_options.DataDirectory).Count == 0)

@@ -41,8 +41,8 @@ internal static class ShutdownCheckpoint
         : null;
 
     /// <summary>By its title, "postgres: [cluster_name: ]TYPE …": a server that shuts down answers no query.</summary>
-    private static ProcessIdentity? Find(ProcessIdentity postmaster, string type) => ProcessTree.ChildrenOf(postmaster.Pid)
-        .Where(child => ProcessTree.TitleOf(child.Pid).Contains(type, StringComparer.Ordinal)).Cast<ProcessIdentity?>().FirstOrDefault();
+    private static ProcessIdentity? Find(ProcessIdentity postmaster, string type) =>
+        ProcessTree.ChildrenTitled(postmaster.Pid, type) is [var child, ..] ? child : null;
 
     private static ControlFile? ReadControl(string dataDirectory)
     {

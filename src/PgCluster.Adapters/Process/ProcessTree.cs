@@ -23,8 +23,9 @@ internal static class ProcessTree
     /// <summary>A process and all its descendants, parents first.</summary>
     internal static IReadOnlyList<ProcessIdentity> From(ProcessIdentity root) => [root, .. ChildrenOf(root.Pid).SelectMany(From)];
 
-    /// <summary>The words of its command line, as ps shows it.</summary>
-    internal static string[] TitleOf(int pid) => Read(pid, "cmdline").Split([' ', '\0'], StringSplitOptions.RemoveEmptyEntries);
+    /// <summary>The children whose command line, as ps shows it, has this word.</summary>
+    internal static IReadOnlyList<ProcessIdentity> ChildrenTitled(int pid, string word) =>
+        [.. ChildrenOf(pid).Where(child => Read(child.Pid, "cmdline").Split(' ', '\0').Contains(word, StringComparer.Ordinal))];
 
     internal static TimeSpan AgeOf(ProcessIdentity process) =>
         TimeSpan.FromSeconds((BootClock.NowNanoseconds / 1e9) - ((double)process.StartTicks / TicksPerSecond));

@@ -153,8 +153,7 @@ public sealed class RestartTests(FastLeaderLab lab)
         var config = lab.Config with { Failover = lab.Config.Failover with { MigrateTimeout = timeout } };
         var operation = FailoverOperation.For(new(lab.Store, lab.Peers, config, TimeProvider.System), new FailoverRequest { Actor = "it" });
         await operation.PlanAsync(Token);
-        var checkpointer = Adapters.Process.ProcessTree.ChildrenOf(lab.Postmaster(operation.Plan.From!).Pid)
-            .Single(child => Adapters.Process.ProcessTree.TitleOf(child.Pid).Contains("checkpointer"));
+        var checkpointer = Adapters.Process.ProcessTree.ChildrenTitled(lab.Postmaster(operation.Plan.From!).Pid, "checkpointer").Single();
 
         checkpointer.Signal(UnixSignal.Stop);
         var run = operation.RunAsync(null, Token);

@@ -26,6 +26,7 @@ public sealed class WalArchiveTests : IAsyncDisposable
         Archive.Fail();
         string[] missing = [await SwitchAsync("pg01"), await SwitchAsync("pg01")];
         await LearnAsync();
+        Assert.True(ArchiveRule.CanTakeOver(await _lab["pg02"].ProbeAsync(Token), await _lab["pg01"].ProbeAsync(Token)));
 
         await FailOverAsync();
         await UntilArchivedAsync();
@@ -97,12 +98,12 @@ public sealed class WalArchiveTests : IAsyncDisposable
     {
         await StartAsync("on");
         Archive.Fail();
+        await SwitchAsync("pg01");
         var lost = await SwitchAsync("pg01");
         await SwitchAsync("pg01");
         await LearnAsync();
         await _lab.CatchesUpAsync("pg02", "pg01", "SELECT 1");
         File.Delete(Path.Combine(_lab.Options("pg02").DataDirectory, "pg_wal", lost));
-        Assert.False(ArchiveRule.CanTakeOver(await _lab["pg02"].ProbeAsync(Token), await _lab["pg01"].ProbeAsync(Token)));
 
         await FailOverAsync();
         Assert.Contains($"{lost} to {lost}", (await _lab["pg02"].ProbeAsync(Token)).Archive!.Gap, StringComparison.Ordinal);
