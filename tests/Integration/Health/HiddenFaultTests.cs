@@ -82,6 +82,30 @@ public sealed class HiddenFaultTests(ClusterLab lab)
     }
 
     [Fact]
+    [Trait("Run", "all")]
+    public async Task Only_the_plan_of_a_failover_connects_to_every_database()
+    {
+        Assert.SkipWhen(PostgresInstance.Major < 14, "pg_stat_database.sessions came with PostgreSQL 14");
+        await lab.WaitUntilSoundAsync();
+        var primary = await lab.PrimaryAsync();
+        await ExecuteAsync(primary, "CREATE DATABASE it_idle");
+        try
+        {
+            await lab.Cluster.GetClusterAsync(Token);
+            await lab.Cluster.CheckAsync(Token);
+            await PlanAsync(new());
+            await Poll.UntilAsync("the plan's session is counted", async () => await SessionsAsync() > 0);
+            Assert.Equal(1, await SessionsAsync());
+        }
+        finally
+        {
+            await ExecuteAsync(primary, "DROP DATABASE it_idle");
+        }
+
+        async Task<long> SessionsAsync() => (long)(await ExecuteAsync(primary, "SELECT sessions FROM pg_stat_database WHERE datname = 'it_idle'"))!;
+    }
+
+    [Fact]
     public async Task Commits_that_do_not_wait_fail_the_checkup()
     {
         await lab.WaitUntilSoundAsync();
