@@ -1,6 +1,7 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Nodes;
+using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Postgres;
 
@@ -23,7 +24,7 @@ public sealed class PasswordFileLoginTests
             "host all all 127.0.0.1/32 scram-sha-256\nhost replication all 127.0.0.1/32 scram-sha-256\n");
         var file = Path.Combine(lab.Root, "pgpass");
         Write(file, ShortLine + "*:*:*:postgres:hush\n");
-        await lab.Reopen("pg01", o => o with { PassFile = file }).StartAsync(Token);
+        await lab.Reopen("pg01", o => o with { PassFile = file }).StartAsync(Token).WaitAsync(Poll.Budget, Token);
 
         var server = lab.Reopen("pg01", o => o with { PassFile = file });
         var link = new UpstreamLink(lab.Options("pg01"), lab.Address("pg01"), server.BuildConnectionInfo(null, lab.Address("pg01")));
