@@ -56,6 +56,7 @@ public sealed class InspectionChecksTests
         var view = SampleView.Sound() with { UnloggedTables = null, BlockersUnknown = "no answer" };
         var plan = FailoverChecks.Assess(view, new FailoverRequest { BlockerPolicy = BlockerPolicy.Abort }, new FailoverConfig());
         Assert.Equal(CheckStatus.Warning, plan.Checks.Single(c => c.Name == "UnloggedTables").Status);
+        Assert.Equal(CheckStatus.Failed, plan.Checks.Single(c => c.Name == "PauseBlockers").Status);
     }
 
     private static ClusterView With(NodeInspection? third)
