@@ -57,7 +57,7 @@ public sealed class ServerInspectionTests
         Assert.Equal(new ConnectionTrial("pg01", true, null), await TryAsync());
 
         // libpq ignores a file that others can read.
-        File.SetUnixFileMode(passwords, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.OtherRead);
+        DurableFile.Write(passwords, "*:*:replication:replicator:hush\n", UnixFileMode.UserRead | UnixFileMode.OtherRead, PostgresLab.Account);
         Assert.Contains("has group or world access", (await TryAsync()).Error, StringComparison.Ordinal);
         await server.SetAsync(new Dictionary<string, string> { ["primary_conninfo"] = "password=hush" }, Token);
         Assert.Null((await TryAsync()).Error);
