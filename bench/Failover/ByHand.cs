@@ -39,7 +39,7 @@ internal sealed class ByHand : IAsyncDisposable
         return hand;
     }
 
-    /// <summary>Moves the primary to its synchronous standby; returns how long each step took, in milliseconds, in order.</summary>
+    /// <summary>Moves the primary to a synchronous standby; returns how long each step took, in milliseconds, in order.</summary>
     public async Task<IReadOnlyList<(string Step, double Ms)>> MoveAsync(CancellationToken cancellationToken)
     {
         var roles = new Dictionary<string, bool>();
@@ -49,7 +49,7 @@ internal sealed class ByHand : IAsyncDisposable
         }
 
         var old = _playground.Servers.Single(s => !roles[s.Name]);
-        var synchronous = await AskAsync<string>(_servers[old.Name], "select application_name from pg_stat_replication where sync_state = 'sync'", cancellationToken);
+        var synchronous = await AskAsync<string>(_servers[old.Name], "select application_name from pg_stat_replication where sync_state in ('sync', 'quorum') order by 1 limit 1", cancellationToken);
         var target = _playground.Servers.Single(s => s.Name == synchronous);
         var other = _playground.Servers.Single(s => s != old && s != target);
         var uri = LibpqUri.Parse(target.Uri);
@@ -118,7 +118,7 @@ internal sealed class ByHand : IAsyncDisposable
             {
                 if (await AskAsync<bool>(
                     connection,
-                    "select count(*) = 2 and count(*) filter (where sync_state = 'sync') = 1 from pg_stat_replication where state = 'streaming'", cancellationToken))
+                    "select count(*) = 2 and count(*) filter (where sync_state in ('sync', 'quorum')) > 0 from pg_stat_replication where state = 'streaming'", cancellationToken))
                 {
                     return true;
                 }

@@ -116,7 +116,7 @@ async Task<Round> MoveOursAsync(ClusterConnection cluster, PlaygroundInfo playgr
     }
 
     var report = await FinishAsync(meter);
-    while ((await cluster.GetNodesAsync(token)) is var nodes && (nodes.Any(n => n.State != NodeState.Running) || nodes.All(n => n.SyncState != SyncState.Sync)))
+    while ((await cluster.GetNodesAsync(token)) is var nodes && (nodes.Any(n => n.State != NodeState.Running) || !nodes.Any(n => n.SyncState is SyncState.Sync or SyncState.Quorum)))
     {
         await Task.Delay(20, token);
     }
