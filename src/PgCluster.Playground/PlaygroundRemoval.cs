@@ -107,6 +107,12 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
             {
                 await Task.Delay(TimeSpan.FromMilliseconds(5), time, cancellationToken).ConfigureAwait(false);
                 left = Running();
+
+                // An agent may have started a server in the moment before it was killed.
+                foreach (var process in signal == UnixSignal.Kill ? left : [])
+                {
+                    process.Signal(signal);
+                }
             }
 
             if (left.Count == 0)

@@ -67,7 +67,9 @@ internal sealed class ElectionBallot(ClusterState state)
         _ = Task.WhenAll(asked.Select(a => a.Answer)).ContinueWith(_ => budget.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
 
         // Nothing that a lost leader or a node that all observers miss could say is worth waiting for, except of one that nobody but itself may follow.
-        var needed = Task.WhenAll(asked.Where(a => a.Node.Name == LastLeader?.Node ? LastLeader.MayStillRun : isHealthy(a.Node.Name) != false).Select(a => a.Answer));
+        var needed = Task.WhenAll(asked
+            .Where(a => RecordsAreOutdated || (a.Node.Name == LastLeader?.Node ? LastLeader.MayStillRun : isHealthy(a.Node.Name) != false))
+            .Select(a => a.Answer));
         var first = await Task.WhenAny(needed, EnoughAsync()).ConfigureAwait(false);
         if (first != needed)
         {

@@ -78,7 +78,7 @@ internal sealed class NodeLeader
     {
         var isOutdated = _node.Records.IsOutdated;
         if (await LeadAsync(situation.Server, cancellationToken).ConfigureAwait(false)
-            && !await FindLostWalAsync(situation, situation.Starting || isOutdated, cancellationToken).ConfigureAwait(false))
+            && !await FindLostWalAsync(situation, isOutdated, cancellationToken).ConfigureAwait(false))
         {
             await StartInRoundAsync(null, cancellationToken).ConfigureAwait(false);
         }
@@ -99,7 +99,7 @@ internal sealed class NodeLeader
             return;
         }
 
-        if (await FindLostWalAsync(situation, situation.Starting, cancellationToken).ConfigureAwait(false))
+        if (await FindLostWalAsync(situation, _node.Records.IsOutdated, cancellationToken).ConfigureAwait(false))
         {
             return;
         }
@@ -261,10 +261,11 @@ internal sealed class NodeLeader
         CrashRule.ReleasesLeadership(_node.Config, _node.Self, policy, _lastAsPrimary, _restarts.Select(restart => _node.Time.GetElapsedTime(restart)));
 
     /// <summary>True, and the leadership is released, when the stopped server lacks WAL. The lease keeps elections off while this is found out.</summary>
-    /// <param name="askPeers">True when neither this agent nor the store may know what has happened since the server ran.</param>
-    private async Task<bool> FindLostWalAsync(NodeSituation situation, bool askPeers, CancellationToken cancellationToken)
+    /// <param name="storeWentBack">True when the reports in the store may be as old as the records.</param>
+    private async Task<bool> FindLostWalAsync(NodeSituation situation, bool storeWentBack, CancellationToken cancellationToken)
     {
-        var objection = askPeers
+        // An agent that has not seen the server run cannot know what has happened to its disk.
+        var objection = _lastAsPrimary is null || storeWentBack
             ? await _startCheck.CompareWithPeersAsync(situation.Server, situation.LastLeader, cancellationToken).ConfigureAwait(false)
             : await _startCheck.CompareWithStoreAsync(situation.Server, situation.LastLeader, cancellationToken).ConfigureAwait(false);
         if (objection is not null)

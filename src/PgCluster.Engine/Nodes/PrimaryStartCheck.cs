@@ -1,5 +1,6 @@
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.State;
+using PgCluster.Engine.Synchronous;
 
 namespace PgCluster.Engine.Nodes;
 
@@ -15,14 +16,25 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
         Compare(server, last, await node.Store.GetReportsAsync(cancellationToken).ConfigureAwait(false));
 
     /// <summary>
-    /// Compares the stopped server with what the other agents answer. After a power cut they start at about the same time, so they
-    /// get a few seconds; a node that stays away must not keep the primary down. Returns the objection, or null.
+    /// Compares the stopped server with what the other agents answer, and returns the objection or null. After a power cut they start
+    /// one after another. Commits that wait for a standby cannot succeed before the first one runs, so that wait may be long. The
+    /// others then get a few seconds: a node that stays away must not keep the primary down.
     /// </summary>
     public async Task<string?> CompareWithPeersAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken)
     {
-        using var limit = new TimeLimit(CrashRule.ChanceForOthers(node.Config), node.Time, cancellationToken);
-        var reports = await Task.WhenAll(node.Config.Nodes.Where(n => n.Name != node.Self.Name).Select(n => AskAsync(n.Name, limit.Token)))
-            .ConfigureAwait(false);
+        var brief = CrashRule.ChanceForOthers(node.Config);
+        var commitsWait = await node.Store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false) is { Count: > 0 };
+        using var limit = new TimeLimit(commitsWait ? node.Config.Failover.FollowTimeout : brief, node.Time, cancellationToken);
+        var reports = await Task.WhenAll(node.Config.Nodes.Where(n => n.Name != node.Self.Name).Select(async n =>
+        {
+            var report = await AskAsync(n.Name, limit.Token).ConfigureAwait(false);
+            if (CommitQuorum.IsStandby(report?.Postgres))
+            {
+                limit.Restart(brief);
+            }
+
+            return report;
+        })).ConfigureAwait(false);
         cancellationToken.ThrowIfCancellationRequested();
         return Compare(server, last, reports.OfType<NodeReport>());
     }
