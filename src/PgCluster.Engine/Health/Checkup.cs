@@ -8,6 +8,7 @@ using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Restart;
 using PgCluster.Engine.Store;
+using PgCluster.Engine.Synchronous;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Health;
@@ -33,6 +34,7 @@ internal static class Checkup
         .. ArchiveChecks.Run(facts.View, facts.Config.Failover),
         .. Standbys(facts.View),
         .. DurabilityCheckup.Run(facts.View),
+        DataLossBound.Check(facts.View, facts.Config),
         .. Agreement(facts),
         .. Clocks(facts),
         .. Automation(facts),

@@ -67,7 +67,7 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
         await lab.InsertAsync(second, "after_snapshot", 5000);
         var postmaster = lab.Postmaster(second);
 
-        var options = (await File.ReadAllTextAsync($"/proc/{lab.Process(lab.EtcdName).Pid}/cmdline", Token)).Split('\0');
+        var options = await EtcdOptionsAsync();
         await lab.KillAsync(lab.EtcdName);
         await Poll.UntilAsync("the primary has stopped", () => !postmaster.IsRunning);
         await lab.PowerOnAsync(first);
@@ -80,6 +80,24 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
         await lab.SettledNodesAsync();
         var third = (await lab.FailOverAsync(new FailoverRequest())).NewPrimary!;
         Assert.Equal(lab.PortOf(third), await lab.WriteThroughAsync("app"));
+    }
+
+    [Fact]
+    public async Task After_etcd_has_lost_its_data_a_former_primary_does_not_lead()
+    {
+        var former = (await lab.SettledNodesAsync())[0];
+        await lab.PowerOffAsync(former);
+        var primary = await lab.UntilReplacedAsync(former);
+        await lab.InsertAsync(primary, "after_loss", 5000);
+        var (postmaster, options) = (lab.Postmaster(primary), await EtcdOptionsAsync());
+
+        await lab.KillAsync(lab.EtcdName);
+        await Poll.UntilAsync("the primary has stopped", () => !postmaster.IsRunning);
+        Directory.Delete(Path.Combine(options[Array.IndexOf(options, "--data-dir") + 1], "member"), recursive: true);
+        await lab.PowerOnAsync(former);
+        await lab.StartAgainAsync(lab.EtcdName);
+
+        await lab.EveryNodeHasAsync("after_loss", 5000);
     }
 
     [Fact]
@@ -117,6 +135,9 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
         Assert.Equal(primary, await lab.PrimaryAsync());
         await lab.SqlAsync(primary, "ALTER SYSTEM RESET restore_command", "ALTER SYSTEM RESET recovery_target");
     }
+
+    private async Task<string[]> EtcdOptionsAsync() =>
+        (await File.ReadAllTextAsync($"/proc/{lab.Process(lab.EtcdName).Pid}/cmdline", Token)).Split('\0');
 
     /// <summary>Restores a snapshot under the member's own name and addresses, which <paramref name="options"/> has.</summary>
     private static async Task RestoreEtcdAsync(string snapshot, string[] options)

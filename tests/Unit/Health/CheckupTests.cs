@@ -44,7 +44,7 @@ public sealed class CheckupTests
         Assert.Equal(
             [
                 "StoreQuorum", "AgentAnswers", "OnePrimary", "PublishedPrimary", "OneLeader", "LeaderGuarded", "StandbyStreams", "SlotRetention",
-                "CommitDurability", "Consensus", "Clock", "NotSuspended",
+                "CommitDurability", "DataLossBound", "Consensus", "Clock", "NotSuspended",
                 "AutomaticFailover", "Successor", "RecoveryTarget", "CanBeRewound", "CanBeCopied", "RetrieveRetry",
                 "ConfigurationFiles", "ReplicationConnection", "DiskSpace",
                 "PoolerFollows", "QueryWaitTimeout", "QueryTimeout", "TransactionTimeout", "PoolMode", "ServerLoginRetry", "TcpUserTimeout", "PoolSize",
@@ -187,7 +187,7 @@ public sealed class CheckupTests
 
     private static NodeObservation Observed(string name, NodeRole role, int timeline, NodeState state = NodeState.Running) => new(
         new ClusterNode { Cluster = "c", Name = name, Host = name, Port = 5432, Role = role, State = state, Timeline = timeline, Evidence = "seen" },
-        new PostgresStatus { State = state, Role = role, Timeline = timeline, DurabilityGaps = [] })
+        new PostgresStatus { State = state, Role = role, Timeline = timeline, DurabilityGaps = [], SynchronousStandbyNames = "ANY 1 (pg01, pg02)" })
     { Inspection = new([], null, [], []) };
 
     private static NodeConfig Node(string name) => new() { Name = name, Host = name, Agent = new HostPort(name, 1), Http = new HostPort(name, 2) };

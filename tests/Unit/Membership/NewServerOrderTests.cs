@@ -37,6 +37,18 @@ public sealed class NewServerOrderTests
         NewServerAccess.Of(Config));
 
     [Fact]
+    public void A_new_cluster_in_mode_manual_has_quorum_commit_unless_it_has_one_node()
+    {
+        const string Setting = "synchronous_standby_names";
+        var manual = Config with { Synchronous = new() };
+
+        Assert.Contains($"{Setting} = 'ANY 1 (\"pg01\", \"pg02\")'", SettingsOf(manual));
+        Assert.DoesNotContain(SettingsOf(manual with { Nodes = [Config.Nodes[0]] }), line => line.StartsWith(Setting, StringComparison.Ordinal));
+
+        static IReadOnlyList<string> SettingsOf(ClusterConfig config) => NewServerOrder.For(config, config.Nodes[0], "op", "C", "UTF8").Settings;
+    }
+
+    [Fact]
     public void Without_passwords_nobody_is_asked_for_one() =>
         Assert.All(NewServerAccess.Of(Config with { Postgres = new PostgresConfig() }), line => Assert.EndsWith(" trust", line, StringComparison.Ordinal));
 
