@@ -114,6 +114,8 @@ public sealed class ArchiveTests(ArchiveLab lab) : IClassFixture<ArchiveLab>
             }
 
             var next = await lab.LoseAsync(primary);
+            await Poll.UntilAsync("the other standby streams from the new primary", async () =>
+                await lab.AskAsync(next, "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") == "1");
             Assert.Contains("work_memm", (await lab.Cluster.GetNodesAsync(Token)).Single(n => n.Name == next).Evidence, StringComparison.Ordinal);
         }
         finally
