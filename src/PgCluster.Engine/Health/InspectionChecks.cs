@@ -66,7 +66,7 @@ internal static class InspectionChecks
         if (inspection.ConfigurationUnread is { } why)
         {
             yield return new(Files, CheckStatus.Warning, $"the configuration files of {node} were not checked completely: {why}",
-                "the agent's role must be able to read pg_file_settings and pg_hba_file_rules; docs/health.md has the GRANT statements");
+                "the agent's role must be able to read pg_file_settings and pg_hba_file_rules; docs/operations.md has the GRANT statements");
         }
     }
 

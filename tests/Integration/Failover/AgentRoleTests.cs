@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using PgCluster.Adapters.Process;
 using PgCluster.Client;
 
 namespace PgCluster.Tests.Integration.Failover;
@@ -28,7 +29,7 @@ public sealed partial class AgentRoleTests(RepairLab lab) : IClassFixture<Repair
         }
 
         await using var cluster = ClusterConnection.Open(lab.Info.ConfigFile, new Dictionary<string, string> { ["postgres.user"] = Role });
-        Assert.DoesNotContain(await cluster.CheckAsync(Token), c => c.Name is "AgentRights" or "ServerSettings");
+        Assert.DoesNotContain(await cluster.CheckAsync(Token), c => c.Name is "AgentRights" or "ServerSettings" || c is { Name: "ConfigurationFiles", Status: not CheckStatus.Passed });
 
         // The way back to a node that has been on another timeline is where rights are missed.
         foreach (var method in new[] { RepairMethod.Rewind, RepairMethod.Clone })
@@ -44,6 +45,10 @@ public sealed partial class AgentRoleTests(RepairLab lab) : IClassFixture<Repair
             Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
             await lab.WaitUntilLedAndSoundAsync();
         }
+
+        var crashed = (await lab.SettledNodesAsync())[0];
+        await lab.EndPostmasterAsync(crashed, UnixSignal.Kill);
+        Assert.Equal(lab.PortOf(await lab.UntilReplacedAsync(crashed)), await lab.WriteThroughAsync(lab.Info.Poolers[^1].Name));
 
         await lab.AskAsync(await lab.PrimaryAsync(), $"REVOKE EXECUTE ON FUNCTION pg_read_file(text) FROM {Role}; REVOKE pg_checkpoint FROM {Role}; ALTER ROLE {Role} NOREPLICATION");
         var lacks = Assert.Single(await cluster.CheckAsync(Token), c => c.Name == "AgentRights");

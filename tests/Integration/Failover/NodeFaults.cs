@@ -29,14 +29,21 @@ internal static class NodeFaults
     public static async Task EveryNodeHasAsync(this ClusterLab lab, string table, int rows)
     {
         await lab.WaitUntilLedAndSoundAsync();
-        var count = $"SELECT count(*) FROM {table}";
-        Assert.Equal($"{rows}", await lab.SqlAsync(await lab.PrimaryAsync(), count));
+        await lab.UntilReplayedAsync();
+        foreach (var node in lab.Config.Nodes)
+        {
+            Assert.Equal($"{rows}", await lab.SqlAsync(node.Name, $"SELECT count(*) FROM {table}"));
+        }
+    }
+
+    /// <summary>Waits until every standby has replayed what the primary has written so far.</summary>
+    public static async Task UntilReplayedAsync(this ClusterLab lab)
+    {
         var written = await lab.SqlAsync(await lab.PrimaryAsync(), "SELECT pg_current_wal_flush_lsn()::text");
         foreach (var node in lab.Config.Nodes.Select(n => n.Name))
         {
             await Poll.UntilAsync($"{node} has replayed {written}", async () =>
                 await lab.SqlAsync(node, $"SELECT NOT pg_is_in_recovery() OR pg_last_wal_replay_lsn() >= '{written}'") == "True");
-            Assert.Equal($"{rows}", await lab.SqlAsync(node, count));
         }
     }
 
