@@ -25,7 +25,7 @@ internal sealed class NodeLeader
 
     // The start of the server, which lasts as long as its crash recovery, and what ends the wait for it.
     private Task<string?> _start = Task.FromResult<string?>(null);
-    private Action? _endStart;
+    private Func<Task>? _endStart;
     private Task _stepDown = Task.CompletedTask;
 
     public NodeLeader(NodeContext node, SynchronousStandbyLoop synchronous, PrimaryStartCheck startCheck)
@@ -166,13 +166,15 @@ internal sealed class NodeLeader
     /// <param name="term">The term that ends; a later one, taken meanwhile, is left alone. Null for whatever term there is.</param>
     public async Task StepDownAsync(string why, string? term = null)
     {
-        Interlocked.Exchange(ref _endStart, null)?.Invoke();
+        var start = Interlocked.Exchange(ref _endStart, null)?.Invoke() ?? Task.CompletedTask;
         NodeLog.SteppingDown(_node.Logger, why);
         _node.Intend(i => i.Stop());
         var (began, how) = (_node.History.Now, "stopped");
         using var budget = new CancellationTokenSource(StopBudget, _node.Time);
         try
         {
+            // A start that has not yet created its postmaster would otherwise do so after the stop.
+            await Task.WhenAny(start).WaitAsync(budget.Token).ConfigureAwait(false);
             await _node.Server.StopAsync(ShutdownMode.Fast, budget.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
@@ -283,11 +285,16 @@ internal sealed class NodeLeader
 
         // Not disposed: a step-down may cancel it at any moment, and it holds no timer.
         var end = new CancellationTokenSource();
-        _endStart = end.Cancel;
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, end.Token, _node.Lease.Token);
         try
         {
-            await _node.Server.StartAsync(linked.Token).ConfigureAwait(false);
+            var start = _node.Server.StartAsync(linked.Token);
+            _endStart = () =>
+            {
+                end.Cancel();
+                return start;
+            };
+            await start.ConfigureAwait(false);
             _node.Intend(i => i.Started());
             if (recovery is not null)
             {
