@@ -82,7 +82,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: WAL of {{ $labels.node }} of {{ $labels.cluster }} waits for the archiver
-          description: Check archive_command. Above failover.max_archive_backlog a planned failover is refused.
+          description: Check archive_command. Above failover.max_archive_backlog, a planned failover is refused if its target cannot archive the rest.
 
       - alert: PgClusterSlotHoldsRows
         expr: pgcluster_slot_xmin_age > 50000000

@@ -36,7 +36,7 @@ public sealed record ClusterNode
     /// <summary>Bytes of WAL the primary has written and this standby has not replayed; null when unknown.</summary>
     public long? LagBytes { get; init; }
 
-    /// <summary>Seconds since the last replayed commit while WAL is outstanding, 0 when caught up; null when unknown.</summary>
+    /// <summary>Seconds that replay is behind the primary, 0 when caught up; null when unknown.</summary>
     public double? LagSeconds { get; init; }
 
     /// <summary>The node this standby streams from; null when none or unknown.</summary>

@@ -21,7 +21,7 @@ public sealed record SyncedNode
     /// <summary>Bytes of WAL it had not replayed when it was looked at; null on a primary, or when unknown.</summary>
     public long? LagBytes { get; init; }
 
-    /// <summary>Seconds since its last replayed commit while WAL was outstanding; null on a primary, or when unknown.</summary>
+    /// <summary>Seconds that its replay was behind the primary; null on a primary, or when unknown.</summary>
     public double? LagSeconds { get; init; }
 
     /// <summary>What it had replayed; text form, null on a primary.</summary>
@@ -40,7 +40,7 @@ public sealed record ReadRequest
     /// <summary>Bytes of WAL the primary may have written that the node has not replayed; null for no such limit.</summary>
     public long? MaxLagBytes { get; init; }
 
-    /// <summary>Age of the last replayed commit while WAL is outstanding; null for no such limit.</summary>
+    /// <summary>How far replay may be behind the primary; null for no such limit.</summary>
     public TimeSpan? MaxLag { get; init; }
 
     /// <summary>A position the node has to have replayed, to read what was written up to it; null for none.</summary>

@@ -13,7 +13,7 @@ public sealed class GetPgSyncedNodeCommand : ClusterCmdlet
     [ValidateRange(0, long.MaxValue)]
     public long? MaxLagBytes { get; set; }
 
-    /// <summary>Seconds its last replayed commit may be old while WAL is outstanding.</summary>
+    /// <summary>Seconds that its replay may be behind the primary.</summary>
     [Parameter]
     [ValidateRange(0.0, 86400.0)]
     [Duration(InSeconds = true)]
