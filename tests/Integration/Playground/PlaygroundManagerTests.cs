@@ -43,7 +43,7 @@ public sealed class PlaygroundManagerTests(PlaygroundLab lab) : IClassFixture<Pl
         }
 
         var sync = await QueryAsync(info.Servers[0].Uri, "SELECT string_agg(sync_state, ',' ORDER BY application_name) FROM pg_stat_replication");
-        Assert.Equal((nodes, synchronous) switch { (3, true) => "sync,potential", (2, false) => "async", _ => "" }, sync);
+        Assert.Equal((nodes, synchronous) switch { (3, true) => "quorum,quorum", (2, false) => "async", _ => "" }, sync);
         Assert.Equal("on,on", await QueryAsync(info.Servers[0].Uri, "SELECT current_setting('fsync') || ',' || current_setting('wal_log_hints')"));
 
         // Whoever has seen the application's URI is no superuser, and nothing that would make one can be read by others.
