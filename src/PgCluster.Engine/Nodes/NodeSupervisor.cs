@@ -417,15 +417,29 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         {
             await _leader.StepDownAsync($"it has no guard: {why}").ConfigureAwait(false);
         }
-        else if (await _leader.LeadAsync(situation.Server, cancellationToken).ConfigureAwait(false))
+        else if (await HasSteppedDownSinceAsync(situation.Server, cancellationToken).ConfigureAwait(false)
+            || await _leader.LeadAsync(situation.Server, cancellationToken).ConfigureAwait(false))
         {
-            if (situation.Server.PostmasterPid != 0)
-            {
-                _node.Intend(i => i.Started());
-            }
-
             _node.Wake();
         }
+    }
+
+    /// <summary>True when a step-down beside this round has stopped the server that the round found running. One that still runs was started by an operator.</summary>
+    private async Task<bool> HasSteppedDownSinceAsync(PostgresStatus probed, CancellationToken cancellationToken)
+    {
+        if (!_node.Intent.StoppedByAgent || probed.PostmasterPid == 0)
+        {
+            return false;
+        }
+
+        await _leader.SteppingDown.ConfigureAwait(false);
+        if (await _node.ProbeAsync(cancellationToken).ConfigureAwait(false) is { PostmasterPid: 0 } or { ShuttingDown: true })
+        {
+            return true;
+        }
+
+        _node.Intend(i => i.Started());
+        return false;
     }
 
     /// <summary>Logs something once, until it is something else.</summary>
