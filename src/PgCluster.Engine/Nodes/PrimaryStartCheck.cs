@@ -48,7 +48,9 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
             try
             {
                 report = await node.Peers.Node(name).GetStatusAsync(cancellationToken).ConfigureAwait(false);
-                if (report.Postgres is not { Role: NodeRole.Standby, State: NodeState.Stopped or NodeState.Crashed or NodeState.Starting })
+
+                // A standby that is down, starting or slow to answer reports only its last restartpoint.
+                if (report.Postgres is not { Role: NodeRole.Standby, Restoring: false } || CommitQuorum.IsStandby(report.Postgres))
                 {
                     break;
                 }

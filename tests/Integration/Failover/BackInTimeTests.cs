@@ -36,7 +36,17 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
         // As an agent of an earlier version leaves it.
         var last = (await lab.Store.GetLastLeaderAsync(Token))! with { Flushed = null, Replicated = null };
         await lab.Store.PutAsync(StoreKeys.LastLeader, last.ToJson(), null, Token);
-        await lab.PowerOnAsync(nodes);
+
+        // The standbys are slow: their agents' first probes time out.
+        await lab.StartByHandAsync(nodes[1]);
+        await lab.StartByHandAsync(nodes[2]);
+        using (lab.Hang(nodes[1]))
+        using (lab.Hang(nodes[2]))
+        {
+            await lab.PowerOnAsync(nodes);
+            await Poll.UntilAsync("the old primary has the lease", async () => await lab.Store.GetLeaderAsync(Token) is not null);
+            await Task.Delay(lab.Config.Postgres.ConnectTimeout * 4, Token);
+        }
 
         await lab.EveryNodeHasAsync("unrecorded", 5000);
     }
