@@ -1,6 +1,7 @@
 using FsCheck;
 using FsCheck.Fluent;
 using PgCluster.Engine.Configuration;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Configuration;
 
@@ -97,5 +98,5 @@ public sealed class DurationTextTests
         {
             var duration = TimeSpan.FromTicks(number * (long)Math.Pow(10, scale % 9));
             return DurationText.TryParse(DurationText.Format(duration)) == duration;
-        }).QuickCheckThrowOnFailure();
+        }).Verify();
 }

@@ -5,6 +5,7 @@ using PgCluster.Engine.Election;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Nodes;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Election;
 
@@ -217,7 +218,7 @@ public sealed class ElectionRuleTests
             var votes = string.Join(' ', names.Select((s, i) => c.Silent[i] ? $"{s}-" : string.Create(CultureInfo.InvariantCulture, $"{s}@1/{c.Received[i]}")));
             var winner = ElectionRule.Decide(Situation(votes, $"ANY {c.W} ({string.Join(", ", names)})")).Winner;
             return winner is null || c.Received[Array.IndexOf(names, winner)] >= acknowledged;
-        }).QuickCheckThrowOnFailure();
+        }).Verify();
     }
 
     [Fact]
@@ -232,7 +233,7 @@ public sealed class ElectionRuleTests
             var votes = string.Join(' ', c.Received.Select((r, i) => string.Create(CultureInfo.InvariantCulture, $"s{i}@1/{r}")));
             var names = string.Join(", ", c.Received.Select((_, i) => $"s{i}"));
             return ElectionRule.Decide(Situation(votes, $"ANY {c.W} ({names})")).Winner is not null;
-        }).QuickCheckThrowOnFailure();
+        }).Verify();
     }
 
     private static string[] Ranked(ElectionSituation situation) => [.. ElectionRule.Decide(situation).Candidates.Where(c => c.Eligible).Select(c => c.Node)];

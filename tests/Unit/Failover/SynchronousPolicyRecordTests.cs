@@ -2,6 +2,7 @@ using FsCheck;
 using FsCheck.Fluent;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Synchronous;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Failover;
 
@@ -38,7 +39,7 @@ public sealed class SynchronousPolicyRecordTests
             var policy = SynchronousPolicyRecord.Parse("p", 1, $"ANY {c.W} ({string.Join(", ", Enumerable.Range(0, c.N).Select(i => $"s{i}"))})");
             return Subsets(c.N).Where(s => s.Count == CommitQuorum.VotesNeeded(policy.Standbys.Count, policy.Count)).All(asked =>
                 Subsets(c.N).Where(s => s.Count == c.W).All(acknowledged => asked.Overlaps(acknowledged)));
-        }).QuickCheckThrowOnFailure();
+        }).Verify();
     }
 
     [Fact]

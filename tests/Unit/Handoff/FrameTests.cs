@@ -3,6 +3,7 @@ using FsCheck;
 using FsCheck.Fluent;
 using PgCluster.Handoff;
 using PgCluster.Handoff.Protocol;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Handoff;
 
@@ -89,7 +90,7 @@ public sealed class FrameTests
         {
             var read = Read(Frame.Encode(new HandoffMessage.Hello("b", lowest, highest)));
             return read.Lowest == lowest && read.Highest == highest;
-        }).QuickCheckThrowOnFailure();
+        }).Verify();
 
     static HandoffMessage.Hello Read(byte[] frame) => (HandoffMessage.Hello)Frame.Decode(frame.AsSpan(Frame.HeaderBytes));
 }

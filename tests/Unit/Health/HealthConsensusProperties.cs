@@ -2,6 +2,7 @@ using FsCheck;
 using FsCheck.Fluent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Health;
 
@@ -37,7 +38,7 @@ public sealed class HealthConsensusProperties
 
         // Somebody new joins and sees it well.
         Assert.False(before == HealthState.Healthy && Judge([.. ages, (0, 0)], rule).State != HealthState.Healthy);
-    }).QuickCheckThrowOnFailure();
+    }).Verify();
 
     [Fact]
     public void Two_groups_without_a_common_voter_never_both_have_a_strict_majority() => Prop.ForAll(Gen.Choose(1, 99).ToArbitrary(), Gen.Choose(0, 99).ToArbitrary(), (voters, group) =>
@@ -46,7 +47,7 @@ public sealed class HealthConsensusProperties
         var needed = HealthConsensus.Needed(QuorumRule.StrictMajority, voters);
         Assert.False(one >= needed && voters - one >= needed);
         Assert.True(voters >= needed);
-    }).QuickCheckThrowOnFailure();
+    }).Verify();
 
     [Fact]
     public void With_half_or_more_two_groups_can_both_have_it() => Assert.Equal(2, HealthConsensus.Needed(QuorumRule.HalfOrMore, 4));
@@ -62,7 +63,7 @@ public sealed class HealthConsensusProperties
         // Voters that leave make a majority of fewer; those that stay keep their word only as long as it is fresh.
         var later = Judge([.. ages.Select(a => (a.Attempt + 10, a.Success + 10))], rule);
         Assert.False(later.IsHealthy);
-    }).QuickCheckThrowOnFailure();
+    }).Verify();
 
     private static HealthVerdict Judge(IReadOnlyList<(int Attempt, int Success)> ages, QuorumRule rule) => HealthConsensus.Judge(
         [.. ages.Select((a, i) => new ObserverView(

@@ -25,8 +25,9 @@ public sealed class ReadRouterTests
     [Fact]
     public void PR34_Reads_are_spread_over_all_that_are_consistent()
     {
+        var random = new Random(1);
         var seen = Enumerable.Range(0, 1000)
-            .Select(_ => ReadRouter.Choose("c", [Primary, Node("S1", NodeRole.Standby, 0), Node("S2", NodeRole.Standby, 0)], Within16, Random.Shared.Next).Name)
+            .Select(_ => ReadRouter.Choose("c", [Primary, Node("S1", NodeRole.Standby, 0), Node("S2", NodeRole.Standby, 0)], Within16, random.Next).Name)
             .Distinct().Order();
         Assert.Equal(["S1", "S2"], seen);
     }

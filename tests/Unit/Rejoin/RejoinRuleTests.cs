@@ -1,6 +1,7 @@
 using FsCheck;
 using FsCheck.Fluent;
 using PgCluster.Engine.Rejoin;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Rejoin;
 
@@ -123,7 +124,7 @@ public sealed class RejoinRuleTests
 
             var everything = RejoinRule.Decide(situation, new RejoinOptions());
             Assert.True(plan.Method == RejoinMethod.Impossible || everything.Method != RejoinMethod.Impossible, "more may be done, and less can");
-        }).Check(Config.QuickThrowOnFailure.WithMaxTest(3000));
+        }).Verify(cases: 3000);
 
     [Fact]
     public void Names_of_slots_are_legal_and_never_shared()

@@ -1,6 +1,7 @@
 using FsCheck;
 using FsCheck.Fluent;
 using PgCluster.Engine.Roles;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Roles;
 
@@ -151,7 +152,7 @@ public sealed class RoleProperties
         {
             throw new InvalidOperationException($"{Roster.Shown(cluster.Members)} {cluster.Request}", e);
         }
-    }).Check(Config.QuickThrowOnFailure.WithMaxTest(1000));
+    }).Verify(cases: 1000);
 
     private static RoleMember[] After(RoleMember[] members, RolePlan plan)
     {

@@ -2,6 +2,7 @@ using FsCheck;
 using FsCheck.Fluent;
 using PgCluster.Engine.Switchover;
 using PgCluster.Switchover;
+using PgCluster.Tests.Unit.Support;
 using static PgCluster.Tests.Unit.Switchover.Messages;
 using S = PgCluster.SwitchoverState;
 using T = PgCluster.Engine.Switchover.SwitchoverMessageType;
@@ -270,7 +271,7 @@ public sealed class SwitchoverStateMachineTests
             }
 
             return true;
-        }).Check(Config.QuickThrowOnFailure.WithMaxTest(500).WithEndSize(60));
+        }).Verify(cases: 500, largestSize: 60);
     }
 
     [Fact]

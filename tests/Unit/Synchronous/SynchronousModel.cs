@@ -157,11 +157,6 @@ internal sealed class SynchronousModel
     /// <summary>The primary is lost for good, and whoever is up elects another, if it may.</summary>
     private void Elect(int who)
     {
-        if (_fading is not null)
-        {
-            return;
-        }
-
         var voters = Standbys.Where(n => n.IsUp).ToArray();
         if (Decide(voters) is not { Winner: { } winner, Source: null })
         {
@@ -189,7 +184,7 @@ internal sealed class SynchronousModel
             SynchronousList.None, _places);
         var earlier = _record ?? SynchronousList.None.Of(old.Name, _timeline - 1);
         _record = own.Of(_primary.Name, _timeline).Before(earlier.EndedAt(new WalPosition(_timeline - 1, new Lsn(_written))));
-        (_enforced, _aloneSince, _looks, _isWritten) = (own, null, 0, true);
+        (_enforced, _fading, _aloneSince, _looks, _isWritten) = (own, null, null, 0, true);
     }
 
     /// <summary>

@@ -1,6 +1,7 @@
 using FsCheck;
 using FsCheck.Fluent;
 using PgCluster.Engine.Configuration;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Synchronous;
 
@@ -36,7 +37,7 @@ public sealed class SynchronousPolicyProperties
 
             elections += model.Elections;
             changes += model.Changes;
-        }).Check(Config.QuickThrowOnFailure.WithMaxTest(150));
+        }).Verify(cases: 150);
 
         // It says nothing when nothing happens.
         Assert.True(elections > 50 && changes > 100, $"{elections} elections, {changes} changes");

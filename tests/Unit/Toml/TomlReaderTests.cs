@@ -3,6 +3,7 @@ using FsCheck;
 using FsCheck.Fluent;
 using PgCluster.Adapters.Toml;
 using PgCluster.Engine.Configuration;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Toml;
 
@@ -297,7 +298,7 @@ public sealed class TomlReaderTests
         Prop.ForAll<string>(text => text is null
                 || text.EnumerateRunes().Any(rune => rune == Rune.ReplacementChar)
                 || Value<ConfigValue.Text>(TomlText.Quote(text)).Value == text)
-            .QuickCheckThrowOnFailure();
+            .Verify();
 
     [Fact]
     public void No_text_makes_the_reader_fail_in_another_way_than_its_own() =>
@@ -316,7 +317,7 @@ public sealed class TomlReaderTests
                         return error.Reason == Reason.InvalidConfiguration && error.Message.StartsWith("test.toml:", StringComparison.Ordinal);
                     }
                 })
-            .Check(Config.QuickThrowOnFailure.WithMaxTest(5_000));
+            .Verify(cases: 5_000);
 
     static void AssertRefused(string toml, int line, int column, string message)
     {
