@@ -70,7 +70,7 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
     {
         var first = (await lab.SettledNodesAsync())[0];
         var snapshot = Path.Combine(lab.Info.Path, "etcd.snapshot");
-        await EtcdToolAsync("etcdctl", "--endpoints", lab.Config.Etcd.Endpoints[0], "snapshot", "save", snapshot);
+        await NodeFaults.EtcdToolAsync("etcdctl", "--endpoints", lab.Config.Etcd.Endpoints[0], "snapshot", "save", snapshot);
         var second = (await lab.FailOverAsync(new FailoverRequest())).NewPrimary!;
         await lab.SettledNodesAsync();
         await lab.PowerOffAsync(first);
@@ -156,15 +156,11 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
         Directory.Delete(ValueOf("--data-dir"), recursive: true);
 
         // etcd 3.6 has moved the command to etcdutl.
-        await EtcdToolAsync(
+        await NodeFaults.EtcdToolAsync(
             File.Exists("/usr/bin/etcdutl") ? "etcdutl" : "etcdctl", ["snapshot", "restore", snapshot, .. kept.Select(name => $"{name}={ValueOf(name)}")]);
 
         string ValueOf(string option) => options[Array.IndexOf(options, option) + 1];
     }
-
-    private static Task<string> EtcdToolAsync(string program, params string[] arguments) => ProgramRunner.RunCheckedAsync(
-        new ProgramCommand(program, arguments) { Account = ClusterLab.Account, WorkingDirectory = "/" },
-        Reason.PlaygroundFailed, Poll.Budget, TimeProvider.System, Token);
 
     /// <summary>Commits 5,000 rows, switches every node off, and gives the primary a disk with 100 of them. Returns the primary first.</summary>
     private async Task<string[]> RollPrimaryBackAsync(string table)

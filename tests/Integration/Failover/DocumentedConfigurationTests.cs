@@ -9,29 +9,91 @@ namespace PgCluster.Tests.Integration.Failover;
 [Trait("Run", "all")]
 public sealed class DocumentedConfigurationTests
 {
+    private static CancellationToken Token => ClusterLab.Token;
+
     [Theory]
     [InlineData(3, true, "synchronous.mode=availability postgres.authentication=scram")]
     [InlineData(2, false, "synchronous.mode=availability")]
     [InlineData(3, false, "synchronous.mode=protection")]
     [InlineData(3, false, "synchronous.mode=performance")]
+    [InlineData(3, false, "synchronous.mode=availability synchronous.method=first")]
+    [InlineData(2, false, "synchronous.mode=availability health.quorum=half_or_more")]
     [InlineData(3, false, "leader.failsafe=true leader.ttl=3s etcd.timeout=1s")]
+    [InlineData(3, false, "leader.watchdog=automatic leader.watchdog_device=/nonexistent/watchdog")]
     public async Task The_loss_of_the_primarys_host_needs_no_operator(int nodes, bool tls, string settings)
     {
         await using var lab = new ConfiguredLab(nodes, tls, settings);
         await lab.InitializeAsync();
+
+        await SurvivesTheLossOfThePrimaryAsync(lab);
+    }
+
+    [Fact]
+    public async Task Two_nodes_and_an_observer_keep_their_quorum_through_an_automatic_failover()
+    {
+        // The vote of the lost node does not expire during the test, so the majority needs the observer.
+        await using var lab = new ConfiguredLab(2, tls: false, "synchronous.mode=availability health.observer_timeout=10m");
+        await lab.InitializeAsync();
+        using var observer = lab.StartCommandLine("observe", "--name", "witness");
+        try
+        {
+            await Poll.UntilAsync("the observer votes", async () => await lab.Cluster.GetQuorumAsync(Token) is { Voters.Count: 3, Needed: 2 });
+
+            await SurvivesTheLossOfThePrimaryAsync(lab, whileLost: old => Poll.UntilAsync("the quorum finds the lost node unhealthy", async () =>
+                (await lab.Cluster.GetNodeHealthAsync(Token)).Single(node => node.Name == old).Consensus == HealthState.Unhealthy));
+        }
+        finally
+        {
+            observer.Kill();
+            await observer.WaitForExitAsync(CancellationToken.None);
+        }
+    }
+
+    [Fact]
+    public async Task An_etcd_user_with_rights_to_the_namespace_alone_suffices_for_an_automatic_failover()
+    {
+        const string password = "etcd-secret";
+        var passwordFile = Path.GetTempFileName();
+        try
+        {
+            await File.WriteAllTextAsync(passwordFile, password, Token);
+            ClusterLab.Account?.Own(passwordFile);
+            await using var lab = new ConfiguredLab(3, tls: false, $"etcd.user=pgcluster etcd.password_file={passwordFile}");
+            await lab.InitializeAsync();
+            foreach (var command in (string[])
+                     [
+                         "user add root:root-secret", "user grant-role root root", "role add pgcluster",
+                         $"role grant-permission --prefix=true pgcluster readwrite {lab.Config.Etcd.Namespace}/",
+                         $"user add pgcluster:{password}", "user grant-role pgcluster pgcluster", "auth enable",
+                     ])
+            {
+                await NodeFaults.EtcdToolAsync("etcdctl", ["--endpoints", lab.Config.Etcd.Endpoints[0], .. command.Split(' ')]);
+            }
+
+            await SurvivesTheLossOfThePrimaryAsync(lab);
+        }
+        finally
+        {
+            File.Delete(passwordFile);
+        }
+    }
+
+    private static async Task SurvivesTheLossOfThePrimaryAsync(ClusterLab lab, Func<string, Task>? whileLost = null)
+    {
         await lab.WaitUntilLedAsync();
         var old = await lab.PrimaryAsync();
         await lab.InsertAsync(old, "kept", 100);
         await lab.UntilReplayedAsync();
-        await Poll.UntilAsync("a standby could be elected", async () => (await lab.Cluster.RehearseElectionAsync(ClusterLab.Token)).Winner is not null);
+        await Poll.UntilAsync("a standby could be elected", async () => (await lab.Cluster.RehearseElectionAsync(Token)).Winner is not null);
 
         await lab.PowerOffAsync(old);
 
         var next = await lab.UntilReplacedAsync(old);
         Assert.Equal(lab.PortOf(next), await lab.WriteThroughAsync(lab.Info.Poolers[^1].Name));
+        await (whileLost?.Invoke(old) ?? Task.CompletedTask);
         await lab.PowerOnAsync(old);
         await Poll.UntilAsync("every other node streams from the new primary", async () =>
-            await lab.SqlAsync(next, "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") == $"{nodes - 1}");
+            await lab.SqlAsync(next, "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") == $"{lab.Config.Nodes.Count - 1}");
         Assert.Equal("100", await lab.SqlAsync(next, "SELECT count(*) FROM kept"));
     }
 

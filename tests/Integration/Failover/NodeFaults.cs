@@ -83,6 +83,11 @@ internal static class NodeFaults
         },
         Reason.PlaygroundFailed, Poll.Budget, TimeProvider.System, Token);
 
+    /// <summary>Runs etcdctl or etcdutl as the owner of the servers.</summary>
+    public static Task<string> EtcdToolAsync(string program, params string[] arguments) => ProgramRunner.RunCheckedAsync(
+        new ProgramCommand(program, arguments) { Account = ClusterLab.Account, WorkingDirectory = "/" },
+        Reason.PlaygroundFailed, Poll.Budget, TimeProvider.System, Token);
+
     /// <summary>Stops every process of a node's PostgreSQL, as a hung disk does, until the result is disposed.</summary>
     public static IDisposable Hang(this ClusterLab lab, string node) => Freeze([lab.Postmaster(node), .. DataDirectoryProcesses.FindAll(lab.DataOf(node))]);
 
