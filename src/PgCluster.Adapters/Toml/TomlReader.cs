@@ -58,7 +58,7 @@ internal static partial class TomlReader
             throw TooDeep(fileName, new(1, 1));
         }
 
-        return document.Diagnostics.MinBy(diagnostic => diagnostic.Span.Offset) is { } first
+        return document.Diagnostics.MinBy(diagnostic => OffsetOf(diagnostic, text)) is { } first
             ? throw Explain(first, document, text, fileName)
             : new TomlTree(fileName).Read(document);
     }
@@ -101,10 +101,19 @@ internal static partial class TomlReader
     static PgClusterException Error(string fileName, SourcePosition position, string wrong, string expected) =>
         new(Reason.InvalidConfiguration, $"{fileName}:{position.Line}:{position.Column}: {wrong}; expected {expected}") { Target = fileName };
 
+    /// <summary>
+    /// For an array or inline table that is still open at the end of the file, the parser reports offset 0. A real error is there only
+    /// when the first character cannot begin a line.
+    /// </summary>
+    static int OffsetOf(DiagnosticMessage diagnostic, string text) =>
+        diagnostic.Span.Offset == 0 && text is [var first, ..] && (char.IsAsciiLetterOrDigit(first) || "_-[#\"' \t\n".Contains(first, StringComparison.Ordinal))
+            ? int.MaxValue
+            : diagnostic.Span.Offset;
+
     /// <summary>Says in plain words what the parser found first. Its own sentences name its tokens, and repeat values, which may be secret.</summary>
     static PgClusterException Explain(DiagnosticMessage first, DocumentSyntax document, string text, string fileName)
     {
-        var at = Math.Min(first.Span.Offset, text.Length);
+        var at = Math.Min(OffsetOf(first, text), text.Length);
         if (Redefinition.Match(first.Message) is { Success: true } twice)
         {
             // The place of a header is its bracket.
