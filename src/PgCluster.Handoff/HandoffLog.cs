@@ -20,7 +20,7 @@ internal static partial class HandoffLog
     [LoggerMessage(8003, LogLevel.Debug, "Takes requests as '{Id}'")]
     internal static partial void SocketBound(ILogger logger, string id);
 
-    [LoggerMessage(8004, LogLevel.Warning, "The last owner, '{Owner}', is gone: nobody owns")]
+    [LoggerMessage(8004, LogLevel.Warning, "The previous active process '{Owner}' has exited without a handoff")]
     internal static partial void StaleOwner(ILogger logger, string owner);
 
     [LoggerMessage(8005, LogLevel.Debug, "Asked '{Owner}' for its descriptors")]
@@ -50,13 +50,13 @@ internal static partial class HandoffLog
     [LoggerMessage(8013, LogLevel.Debug, "'{Id}' is on record as the owner")]
     internal static partial void OwnerRecorded(ILogger logger, string id);
 
-    [LoggerMessage(8014, LogLevel.Information, "'{Id}' is the owner")]
+    [LoggerMessage(8014, LogLevel.Information, "Process '{Id}' is now the active process")]
     internal static partial void BecameOwner(ILogger logger, string id);
 
     [LoggerMessage(8015, LogLevel.Information, "Closed '{Descriptor}', which came from the process before and nobody asked for")]
     internal static partial void UnusedClosed(ILogger logger, string descriptor);
 
-    [LoggerMessage(8016, LogLevel.Warning, "The takeover came to nothing: {Reason}")]
+    [LoggerMessage(8016, LogLevel.Warning, "The handoff to this process failed: {Reason}")]
     internal static partial void TakeoverFailed(ILogger logger, string reason);
 
     [LoggerMessage(8030, LogLevel.Information, "'{Successor}' (process {ProcessId}, version {Version}) takes over")]
@@ -86,7 +86,7 @@ internal static partial class HandoffLog
     [LoggerMessage(8038, LogLevel.Debug, "'{Successor}' has accepted the final state")]
     internal static partial void FinalStateOffered(ILogger logger, string successor);
 
-    [LoggerMessage(8039, LogLevel.Information, "Steps down for '{Successor}'")]
+    [LoggerMessage(8039, LogLevel.Information, "This process has handed its work over to process '{Successor}'")]
     internal static partial void SteppedDown(ILogger logger, string successor);
 
     [LoggerMessage(8040, LogLevel.Debug, "Told '{Successor}' that it is the owner")]
@@ -98,7 +98,7 @@ internal static partial class HandoffLog
     [LoggerMessage(8042, LogLevel.Warning, "'{Successor}' has not taken over, and this process stays what it was: {Reason}")]
     internal static partial void TransferFailed(ILogger logger, string successor, string reason);
 
-    [LoggerMessage(8043, LogLevel.Error, "The application could not go on after a handoff that came to nothing")]
+    [LoggerMessage(8043, LogLevel.Error, "The application could not resume its work after a failed handoff")]
     internal static partial void NotResumed(ILogger logger, Exception exception);
 
     [LoggerMessage(8044, LogLevel.Error, "A request could not be accepted: trying again")]
@@ -107,7 +107,7 @@ internal static partial class HandoffLog
     [LoggerMessage(8045, LogLevel.Debug, "A request broke off")]
     internal static partial void RequestBroke(ILogger logger, Exception exception);
 
-    [LoggerMessage(8050, LogLevel.Information, "'{Id}' takes no more part")]
+    [LoggerMessage(8050, LogLevel.Information, "Process '{Id}' no longer accepts handoff requests")]
     internal static partial void Stopped(ILogger logger, string id);
 
     [LoggerMessage(8051, LogLevel.Warning, "Could not clear the coordination directory, which the next start does: {Reason}")]

@@ -20,7 +20,7 @@ internal static partial class EtcdLog
         EventName = "etcd.lease.renewal_failed")]
     public static partial void RenewalFailed(ILogger logger, string lease, string endpoint, string detail);
 
-    [LoggerMessage(2112, LogLevel.Error, "etcd lease {Lease} is lost: {Why}", EventName = "etcd.lease.lost")]
+    [LoggerMessage(2112, LogLevel.Warning, "etcd lease {Lease} is lost: {Why}", EventName = "etcd.lease.lost")]
     public static partial void LeaseLost(ILogger logger, string lease, string why);
 
     [LoggerMessage(2113, LogLevel.Warning, "etcd lease {Lease} could not be revoked, it ends by itself: {Detail}",
@@ -42,7 +42,7 @@ internal static partial class EtcdLog
         EventName = "etcd.watch.slow_reader")]
     public static partial void SlowReader(ILogger logger, string key, long revision);
 
-    [LoggerMessage(2124, LogLevel.Error, "etcd watch of {Key} ended: {Detail}", EventName = "etcd.watch.ended")]
+    [LoggerMessage(2124, LogLevel.Warning, "etcd watch of {Key} ended: {Detail}", EventName = "etcd.watch.ended")]
     public static partial void WatchEnded(ILogger logger, string key, string detail);
 
     [LoggerMessage(2130, LogLevel.Debug, "etcd lock {Key} taken by {Holder} for {Purpose}", EventName = "etcd.lock.acquired")]

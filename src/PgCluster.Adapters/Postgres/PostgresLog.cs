@@ -29,11 +29,45 @@ internal static partial class PostgresLog
     [LoggerMessage(3007, LogLevel.Information, "PostgreSQL of {Node} is off its upstream after {ElapsedMs} ms: timeline {Timeline}, received {Received}, replayed {Replayed}")]
     internal static partial void Detached(ILogger logger, string node, int timeline, string received, string replayed, long elapsedMs);
 
-    [LoggerMessage(3008, LogLevel.Information, "PostgreSQL of {Node} rewound to {Upstream} after {ElapsedMs} ms, anything taken back {Changed}, kept in '{Kept}'")]
-    internal static partial void Rewound(ILogger logger, string node, string upstream, bool changed, string kept, long elapsedMs);
+    internal static void Rewound(ILogger logger, string node, string upstream, bool changed, string kept, long elapsedMs)
+    {
+        if (changed)
+        {
+            RewindDone(logger, node, upstream, elapsedMs);
+        }
+        else
+        {
+            RewindNotNeeded(logger, node, upstream);
+        }
 
-    [LoggerMessage(3009, LogLevel.Information, "PostgreSQL of {Node} cloned from {Upstream} and streaming after {ElapsedMs} ms, old data kept in '{Kept}'")]
-    internal static partial void Cloned(ILogger logger, string node, string upstream, string kept, long elapsedMs);
+        KeptIfAny(logger, node, kept);
+    }
+
+    internal static void Cloned(ILogger logger, string node, string upstream, string kept, long elapsedMs)
+    {
+        BaseBackupDone(logger, node, upstream, elapsedMs);
+        KeptIfAny(logger, node, kept);
+    }
+
+    private static void KeptIfAny(ILogger logger, string node, string kept)
+    {
+        if (kept.Length > 0)
+        {
+            DiscardedDataKept(logger, node, kept);
+        }
+    }
+
+    [LoggerMessage(3008, LogLevel.Information, "PostgreSQL of {Node} was rewound to the timeline of {Upstream} in {ElapsedMs} ms")]
+    private static partial void RewindDone(ILogger logger, string node, string upstream, long elapsedMs);
+
+    [LoggerMessage(3090, LogLevel.Information, "PostgreSQL of {Node} needed no rewind to follow {Upstream}")]
+    private static partial void RewindNotNeeded(ILogger logger, string node, string upstream);
+
+    [LoggerMessage(3009, LogLevel.Information, "PostgreSQL of {Node} was initialized from a base backup of {Upstream} in {ElapsedMs} ms")]
+    private static partial void BaseBackupDone(ILogger logger, string node, string upstream, long elapsedMs);
+
+    [LoggerMessage(3091, LogLevel.Information, "PostgreSQL of {Node}: the discarded data is kept in {Kept}")]
+    private static partial void DiscardedDataKept(ILogger logger, string node, string kept);
 
     [LoggerMessage(3010, LogLevel.Information, "PostgreSQL of {Node} made as database system {System} after {ElapsedMs} ms")]
     internal static partial void Made(ILogger logger, string node, string system, long elapsedMs);

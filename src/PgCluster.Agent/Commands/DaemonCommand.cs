@@ -20,7 +20,7 @@ internal static partial class DaemonCommand
     public static Command Create(Command command, Func<ParseResult, LoadedConfig, bool, CancellationToken, Task<int>> run)
     {
         command.Options.Add(Rehearses);
-        command.SetAction((parsed, cancellationToken) => LinuxOnly.RunAsync(command.Name, async () =>
+        command.SetAction((parsed, cancellationToken) => RunInUnitAsync(command.Name, async () =>
         {
             ServiceManager.Meet();
             try
@@ -35,6 +35,20 @@ internal static partial class DaemonCommand
             }
         }));
         return command;
+    }
+
+    /// <summary>Runs a command that systemd may have started. In the journal, the error that ends it has the priority err.</summary>
+    public static async Task<int> RunInUnitAsync(string name, Func<Task<int>> run)
+    {
+        try
+        {
+            return await LinuxOnly.RunAsync(name, run);
+        }
+        catch (PgClusterException e) when (Journal.IsStandardError)
+        {
+            Console.Error.Write(Journal.Lines(LogLevel.Error, $"pgcluster: {e.Reason}: {e.Message}"));
+            return ExitCodes.Of(e.Reason);
+        }
     }
 
     public static bool Is(Command command) => command.Options.Contains(Rehearses);

@@ -13,6 +13,8 @@ internal static class ServiceManager
     /// <summary>The variable that says where it listens.</summary>
     public const string SocketVariable = "NOTIFY_SOCKET";
 
+    private static string? _status;
+
     /// <summary>Where it listens; null when nobody does.</summary>
     public static string? Socket { get; private set; }
 
@@ -39,6 +41,15 @@ internal static class ServiceManager
         if (successor > 0)
         {
             Tell(string.Create(CultureInfo.InvariantCulture, $"MAINPID={successor}"));
+        }
+    }
+
+    /// <summary>Sets the line that systemctl status shows. An unchanged line is not sent again.</summary>
+    public static void TellStatus(string status)
+    {
+        if (Interlocked.Exchange(ref _status, status) != status)
+        {
+            Tell("STATUS=" + status.ReplaceLineEndings(" "));
         }
     }
 

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging.Console;
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>
-/// What <c>supervise</c>, <c>proxy</c> and <c>observe</c> have in common: logs as text on a terminal and as JSON elsewhere, and what comes from nowhere but the cluster's configuration. The first SIGTERM, SIGINT or
+/// What <c>supervise</c>, <c>proxy</c> and <c>observe</c> have in common: logs in the format of <see cref="LogFormats"/>, and what comes from nowhere but the cluster's configuration. The first SIGTERM, SIGINT or
 /// SIGQUIT drains, the second ends at once.
 /// </summary>
 internal static class Daemon
@@ -29,13 +29,20 @@ internal static class Daemon
     private static void ConfigureLogs(ILoggingBuilder logging)
     {
         logging.SetMinimumLevel(LogLevel.Information).AddFilter("Microsoft.AspNetCore", LogLevel.Warning).AddFilter("Microsoft.Hosting", LogLevel.Warning).AddFilter("Grpc", LogLevel.Warning);
-        if (Console.IsErrorRedirected)
+        var format = LogFormats.Choose(Environment.GetEnvironmentVariable(LogFormats.Variable), Console.IsErrorRedirected);
+        if (Journal.IsStandardError)
         {
-            logging.AddJsonConsole(o => o.TimestampFormat = "O");
+            logging.AddConsole(o => o.FormatterName = JournalFormatter.FormatterName);
+            logging.Services.AddSingleton<ConsoleFormatter>(new JournalFormatter(format));
+        }
+        else if (format == LogFormat.Json)
+        {
+            logging.AddJsonConsole(LogFormats.ConfigureJson);
         }
         else
         {
-            logging.AddSimpleConsole(o => (o.SingleLine, o.TimestampFormat, o.ColorBehavior) = (true, "HH:mm:ss.fff ", LoggerColorBehavior.Disabled));
+            var timestamp = Console.IsErrorRedirected ? "yyyy-MM-dd HH:mm:ss.fff " : "HH:mm:ss.fff ";
+            logging.AddSimpleConsole(o => (o.SingleLine, o.TimestampFormat, o.ColorBehavior) = (true, timestamp, LoggerColorBehavior.Disabled));
         }
 
         logging.AddProvider(RecentLog.OfProcess);

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Peers;
+using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Services;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
@@ -34,7 +35,14 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
     {
         var pgcm = new PgcmFailoverService(parts.Poolers, migration, time);
         var lag = new LagMeter(node, Health, self.Name, time);
-        Health.Probed = lag.Sample;
+        Health.Probed = () =>
+        {
+            lag.Sample();
+            if (ServiceManager.Socket is not null && node.LastStatus is { } status)
+            {
+                ServiceManager.TellStatus(StatusLine.Of(lag.Measure(node.Describe(status)).Postgres, config, node.IsSuspended, node.StoreReachable));
+            }
+        };
         _pgcm?.Serve(Failover.BindService(pgcm));
         _server.Serve(
         [

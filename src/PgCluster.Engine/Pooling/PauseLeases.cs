@@ -189,6 +189,7 @@ internal sealed class PauseLeases(
     /// </summary>
     public async Task RecoverAsync(CancellationToken cancellationToken)
     {
+        string? logged = null;
         for (var delay = FirstRetry; ; delay = Longer(delay))
         {
             string error;
@@ -221,7 +222,13 @@ internal sealed class PauseLeases(
                 error = exception.Message;
             }
 
-            PoolingLog.ResumeFailed(logger, pooler, "", "left by a predecessor", delay, error);
+            // PgBouncer may simply not have been started yet.
+            if (error != logged)
+            {
+                logged = error;
+                PoolingLog.Awaited(logger, pooler, error);
+            }
+
             await Task.Delay(delay, timeProvider, cancellationToken).ConfigureAwait(false);
         }
     }

@@ -15,7 +15,12 @@ internal sealed class PoolerFollower(
     // What every server has and tools connect to: it goes along.
     private const string MaintenanceDatabase = "postgres";
 
+    // PgBouncer may be starting or restarting: its absence is an error only when it lasts.
+    private static readonly TimeSpan StartupGrace = TimeSpan.FromMinutes(1);
+
     private readonly Lock _sync = new();
+    private long? _failingSince;
+    private (LogLevel Level, PoolerTarget Target, string Error)? _logged;
     private PoolerFollowerState _state = new();
     private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -161,6 +166,7 @@ internal sealed class PoolerFollower(
     {
         var began = timeProvider.GetTimestamp();
         string error;
+        var isAbsent = false;
         using var budget = new TimeLimit(options.PoolerTimeout, timeProvider, cancellationToken);
         var doing = "rendering its configuration";
         try
@@ -182,6 +188,7 @@ internal sealed class PoolerFollower(
                 await Task.Delay(options.ConfirmInterval, timeProvider, budget.Token).ConfigureAwait(false);
             }
 
+            (_failingSince, _logged) = (null, null);
             PoolingLog.Followed(logger, pooler, target.ToString(), wanted.Revision, timeProvider.GetElapsedTime(began));
             doing = "rehearsing the announced redirect";
             var objection = wanted.Announced is { } announced ? await RehearseAsync(announced, databases, budget.Token).ConfigureAwait(false) : null;
@@ -210,10 +217,18 @@ internal sealed class PoolerFollower(
         catch (PgClusterException exception)
         {
             error = exception.Message;
+            isAbsent = exception.Reason == Reason.PoolerUnreachable;
         }
 
         Change(state => state with { LastError = error });
-        PoolingLog.FollowFailed(logger, pooler, target.ToString(), wanted.Revision, options.RetryInterval, error);
+        _failingSince ??= began;
+        var level = isAbsent && timeProvider.GetElapsedTime(_failingSince.Value) < StartupGrace ? LogLevel.Warning : LogLevel.Error;
+        if (_logged != (level, target, error))
+        {
+            _logged = (level, target, error);
+            PoolingLog.FollowFailed(logger, level, pooler, target.ToString(), wanted.Revision, options.RetryInterval, error);
+        }
+
         return false;
     }
 

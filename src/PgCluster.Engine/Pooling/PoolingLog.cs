@@ -23,7 +23,7 @@ internal static partial class PoolingLog
     [LoggerMessage(9005, LogLevel.Debug, "Pooler {Pooler}: expiry of lease {Lease}, which is not the current one, ignored")]
     public static partial void StaleExpiry(ILogger logger, string pooler, string lease);
 
-    [LoggerMessage(9006, LogLevel.Information, "Pooler {Pooler}: resumed what a predecessor may have left paused")]
+    [LoggerMessage(9006, LogLevel.Information, "Pooler {Pooler} answers; any pause left by an earlier process has been ended")]
     public static partial void Recovered(ILogger logger, string pooler);
 
     [LoggerMessage(9007, LogLevel.Critical, "Pooler {Pooler} may stay paused: given up at the end of the process, lease {Lease}")]
@@ -35,11 +35,15 @@ internal static partial class PoolingLog
     [LoggerMessage(9009, LogLevel.Information, "Pooler {Pooler} stays paused for {Holder} under lease {Lease} until {ExpiresAt:o}: taken over from the process before")]
     public static partial void Inherited(ILogger logger, string pooler, string holder, string lease, DateTimeOffset expiresAt);
 
+    [LoggerMessage(9010, LogLevel.Warning, "Waiting for pooler {Pooler} to answer: {Error}")]
+    public static partial void Awaited(ILogger logger, string pooler, string error);
+
     [LoggerMessage(9020, LogLevel.Information, "Pooler {Pooler} points to {Target}, revision {Revision}, after {Elapsed}")]
     public static partial void Followed(ILogger logger, string pooler, string target, long revision, TimeSpan elapsed);
 
-    [LoggerMessage(9021, LogLevel.Error, "Pooler {Pooler} not pointed to {Target}, revision {Revision}, next attempt in {Delay}: {Error}")]
-    public static partial void FollowFailed(ILogger logger, string pooler, string target, long revision, TimeSpan delay, string error);
+    [LoggerMessage(EventId = 9021, Message = "Pooler {Pooler} does not point to {Target} (revision {Revision}); retrying every {Delay}: {Error}")]
+    public static partial void FollowFailed(
+        ILogger logger, LogLevel level, string pooler, string target, long revision, TimeSpan delay, string error);
 
     [LoggerMessage(9022, LogLevel.Warning, "Pooler {Pooler} keeps what it points to: {Problem}")]
     public static partial void NothingToFollow(ILogger logger, string pooler, string? problem);

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using Microsoft.Extensions.Logging;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Switchover;
 using PgCluster.Engine.Topology;
@@ -233,6 +234,27 @@ public sealed class PoolerFollowerTests : IAsyncDisposable
         Assert.Null(state.Rehearsed);
         _values.Writer.Complete();
         await running;
+    }
+
+    [Theory]
+    [InlineData(Reason.PoolerUnreachable, LogLevel.Warning, LogLevel.Error)]
+    [InlineData(Reason.InvalidConfiguration, LogLevel.Error)]
+    public async Task An_absent_pooler_is_an_error_only_after_a_minute_and_no_retry_is_logged(Reason reason, params LogLevel[] levels)
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(Token);
+        _console.OnReload = _ => throw new PgClusterException(reason, "no");
+        Publish("10.0.0.1:6000", 4);
+        var running = RunAsync(stop.Token);
+
+        for (var attempt = 0; attempt < 12; attempt++)
+        {
+            await _time.WhenTimerAsync(Retry);
+            _time.Advance(Retry);
+        }
+
+        await stop.CancelAsync();
+        await running;
+        Assert.Equal(levels, _logger.Entries.Select(entry => entry.Level));
     }
 
     private Task RunAsync(CancellationToken token) => Task.Run(() => _follower.RunAsync(_values.Reader.ReadAllAsync(CancellationToken.None), token), CancellationToken.None);
