@@ -1,15 +1,16 @@
 using System.CommandLine;
 using System.Globalization;
+using PgCluster.Agent.Daemons;
 using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster daemons [upgrade|rehearse|stop]</c>.</summary>
+/// <summary><c>pgcluster daemons [upgrade|rehearse|stop|reload]</c>.</summary>
 internal static class DaemonsCommand
 {
     public static Command Create()
     {
-        var command = new Command("daemons", "Shows the processes of supervise, proxy and observe.") { Upgrade(), Rehearse(), Stop() };
+        var command = new Command("daemons", "Shows the processes of supervise, proxy and observe.") { Upgrade(), Rehearse(), Stop(), Reload() };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -38,7 +39,7 @@ internal static class DaemonsCommand
     {
         var names = new Argument<string[]>("name") { Description = "The daemons; all when none is named.", Arity = ArgumentArity.ZeroOrMore };
         var drain = UpToADay("--drain-timeout", "How long streams of an old process may go on; agent.drain_timeout when not given.");
-        var command = new Command("upgrade", "Replaces daemons by new processes of the installed program, one by one, the primary's agent last.") { names, drain, OperationCommand.Why, OperationCommand.DryRun };
+        var command = new Command("upgrade", "Replaces daemons by new processes of the installed program, one by one, the primary's agent last.") { names, drain, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -103,6 +104,20 @@ internal static class DaemonsCommand
 
             return ExitCodes.Done;
         });
+        return command;
+    }
+
+    private static Command Reload()
+    {
+        var pid = new Argument<int>("pid") { Description = "The daemon's process id; $MAINPID in a unit." };
+        var timeout = UpToADay("--timeout", "How long to wait for the new process; 80s when not given.");
+        var command = new Command("reload", "Replaces one daemon of this machine, and fails unless the new process takes over.") { pid, timeout };
+        command.SetAction((parsed, cancellationToken) => DaemonCommand.RunInUnitAsync("daemons reload", async () =>
+        {
+            var reload = new DaemonReload(new DaemonDirectory(ConfigurationOptions.Load(parsed).Config), TimeProvider.System);
+            await reload.RunAsync(parsed.GetValue(pid), parsed.GetValue(timeout) ?? DaemonReload.DefaultTimeout, cancellationToken);
+            return ExitCodes.Done;
+        }));
         return command;
     }
 

@@ -25,6 +25,7 @@ internal static class NodeCommand
         var command = new Command("add", "Makes a host a standby of the cluster; its agent makes the copy by itself.")
         {
             name, host, port, data, agent, http, log, domain, weight, noFailover, noWait, timeout, OperationCommand.Why, OperationCommand.DryRun,
+            OperationCommand.Yes,
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {

@@ -14,7 +14,7 @@ internal static class NodeSuspensionCommand
         var drain = new Option<bool>("--drain") { Description = "Move the primary away from it, and wait until no client session is left on it." };
         var drainTimeout = DurationOption.Create("--drain-timeout", "How long to wait for the sessions; 1m when not given.");
         var force = new Option<bool>("--force") { Description = "Go on although commits will wait for fewer standbys than the policy asks for." };
-        var command = new Command("suspend", "Takes a node out of service: never promoted, not read from, no commit waits for it.") { node, why, length, drain, drainTimeout, force, OperationCommand.DryRun };
+        var command = new Command("suspend", "Takes a node out of service: never promoted, not read from, no commit waits for it.") { node, why, length, drain, drainTimeout, force, OperationCommand.DryRun, OperationCommand.Yes };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);
@@ -54,7 +54,7 @@ internal static class NodeSuspensionCommand
         var why = new Option<string>("--why") { Description = "Why; others are told.", DefaultValueFactory = _ => "handover" };
         var timeout = DurationOption.Create("--timeout", "How long all of it may take; 1m when not given.");
         var force = new Option<bool>("--force") { Description = "Go on although commits will wait for fewer standbys than the policy asks for." };
-        var command = new Command("handover", "Gives a node's role to the best other one, the primary's too, so that it can be stopped.") { node, why, timeout, force, OperationCommand.DryRun };
+        var command = new Command("handover", "Gives a node's role to the best other one, the primary's too, so that it can be stopped.") { node, why, timeout, force, OperationCommand.DryRun, OperationCommand.Yes };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

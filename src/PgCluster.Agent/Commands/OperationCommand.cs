@@ -8,7 +8,7 @@ namespace PgCluster.Agent.Commands;
 internal sealed class OperationCommand(ParseResult parsed, IOperation operation)
 {
     public static readonly Option<bool> DryRun = new("--dry-run") { Description = "Print checks and plan; change nothing." };
-    public static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Do not ask." };
+    public static readonly Option<bool> Yes = new("--yes", "-y") { Description = "Do not ask for confirmation." };
     public static readonly Option<string> Why = new("--reason") { Description = "Why, for the history.", DefaultValueFactory = _ => "" };
 
     /// <summary>What is asked without --yes; null for nothing.</summary>

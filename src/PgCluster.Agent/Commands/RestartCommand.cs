@@ -9,7 +9,7 @@ internal static class RestartCommand
     {
         var nodes = new Argument<string[]>("node") { Description = "The nodes; all when none is named.", Arity = ArgumentArity.ZeroOrMore };
         var pending = new Option<bool>("--pending") { Description = "Only those with settings that wait for a restart." };
-        var command = new Command("restart", "Restarts PostgreSQL on nodes, one after the other, the primary last and in place.") { nodes, pending, OperationCommand.Why, OperationCommand.DryRun };
+        var command = new Command("restart", "Restarts PostgreSQL on nodes, one after the other, the primary last and in place.") { nodes, pending, OperationCommand.Why, OperationCommand.DryRun, OperationCommand.Yes };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

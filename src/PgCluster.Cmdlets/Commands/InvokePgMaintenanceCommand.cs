@@ -5,17 +5,23 @@ using PgCluster.Cmdlets;
 namespace PgCluster.Commands;
 
 /// <summary><c>Invoke-PgMaintenance</c>: runs a script block for each node while it is out of service, the primary last, and stops at the first that does not come back.</summary>
-[Cmdlet(VerbsLifecycle.Invoke, "PgMaintenance", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High)]
+[Cmdlet(VerbsLifecycle.Invoke, "PgMaintenance", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.High, DefaultParameterSetName = WorkFirst)]
 [OutputType(typeof(NodeMaintenance), typeof(PlanStep))]
 public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
 {
     private const int ActivityId = 7312;
+    private const string NameFirst = "NameFirst";
+
+    // Without this set, PowerShell takes a script block in the first position for a delayed value of -Name.
+    private const string WorkFirst = "ScriptBlockFirst";
+    private const string NameHelp = "Names of nodes, or * for all";
 
     // Nodes come one by one through the pipeline, and their order is a question about all of them.
     private readonly Dictionary<PgClusterSession, HashSet<string>> _chosen = [];
 
     /// <summary>Names of nodes, wildcards allowed.</summary>
-    [Parameter(Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true)]
+    [Parameter(ParameterSetName = NameFirst, Mandatory = true, Position = 0, ValueFromPipelineByPropertyName = true, HelpMessage = NameHelp)]
+    [Parameter(ParameterSetName = WorkFirst, Mandatory = true, ValueFromPipelineByPropertyName = true, HelpMessage = NameHelp)]
     [Alias("Node")]
     [ValidateNotNullOrEmpty]
     [SupportsWildcards]
@@ -23,7 +29,8 @@ public sealed class InvokePgMaintenanceCommand : ClusterCmdlet
     public string[] Name { get; set; } = [];
 
     /// <summary>The work. It runs on this machine, with the node as $_ and as its argument.</summary>
-    [Parameter(Mandatory = true, Position = 1)]
+    [Parameter(ParameterSetName = NameFirst, Mandatory = true, Position = 1)]
+    [Parameter(ParameterSetName = WorkFirst, Mandatory = true, Position = 0)]
     public ScriptBlock ScriptBlock { get; set; } = null!;
 
     /// <summary>Why; others are told.</summary>

@@ -1,0 +1,66 @@
+using System.Globalization;
+using PgCluster.Adapters.Process;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Upgrade;
+
+/// <summary><c>pgcluster daemons reload</c>, the units' ExecReload.</summary>
+[Collection<UpgradeCluster>]
+[Trait("Run", "all")]
+public sealed class ReloadTests(UpgradeLab lab)
+{
+    private const string Daemon = "proxy-app";
+
+    private static CancellationToken Token => ClusterLab.Token;
+
+    [Fact]
+    public async Task It_fails_when_the_successor_does_and_returns_when_one_has_taken_over()
+    {
+        await lab.WaitUntilSoundAsync();
+        var old = await ActivePidAsync();
+
+        // Only the successor reads the broken file.
+        var text = await File.ReadAllTextAsync(lab.Info.ConfigFile, Token);
+        var copy = lab.Info.ConfigFile + ".copy";
+        await File.WriteAllTextAsync(copy, text, Token);
+        ClusterLab.Account?.Own(copy);
+        await File.AppendAllTextAsync(lab.Info.ConfigFile, "broken = [\n", Token);
+        try
+        {
+            var failed = await ReloadAsync(copy, old);
+            Assert.Equal(1, failed.ExitCode);
+            Assert.Contains("the new process did not take over", failed.Error, StringComparison.Ordinal);
+            Assert.Equal(2, (await ReloadAsync(lab.Info.ConfigFile, old)).ExitCode);
+        }
+        finally
+        {
+            await File.WriteAllTextAsync(lab.Info.ConfigFile, text, CancellationToken.None);
+        }
+
+        Assert.Equal(old, await ActivePidAsync());
+
+        var done = await ReloadAsync(lab.Info.ConfigFile, old);
+
+        Assert.True(done.ExitCode == 0, done.Error);
+        Assert.NotEqual(old, await ActivePidAsync());
+        lab.Runs(Daemon, ProcessIdentity.Find(int.Parse(await ActivePidAsync(), CultureInfo.InvariantCulture))!.Value);
+        await Poll.UntilAsync("the old process has exited", () => !Directory.Exists("/proc/" + old));
+        Assert.Contains("has no record", (await ReloadAsync(lab.Info.ConfigFile, old)).Error, StringComparison.Ordinal);
+        await lab.WaitUntilSoundAsync();
+    }
+
+    private async Task<string> ActivePidAsync() => (await File.ReadAllTextAsync(Path.Combine(lab.DirectoryOf(Daemon), "owner"), Token)).Trim();
+
+    // The daemon's own program, which its user may run.
+    private async Task<ProgramResult> ReloadAsync(string configFile, string pid)
+    {
+        var words = (await File.ReadAllTextAsync($"/proc/{await ActivePidAsync()}/cmdline", Token)).Split('\0').TakeWhile(w => w != "proxy").ToArray();
+        var command = new ProgramCommand(words[0], [.. words[1..], "daemons", "reload", pid, "--config-file", configFile])
+        {
+            Account = ClusterLab.Account,
+            WorkingDirectory = lab.Info.Path,
+        };
+        return await ProgramRunner.RunAsync(command, TimeSpan.FromMinutes(2), TimeProvider.System, Token);
+    }
+}
