@@ -26,6 +26,7 @@
         'Get-PgClusterLog'
         'Get-PgClusterNode'
         'Get-PgClusterSession'
+        'Get-PgConnectionString'
         'Get-PgDaemon'
         'Get-PgNodeHealth'
         'Get-PgPlayground'

@@ -100,6 +100,18 @@ public sealed record PoolerSettings
 
     /// <summary>tcp_user_timeout, in milliseconds: how long what was sent to a server may stay without an answer of its host; 0 for as long as the system waits.</summary>
     public double? TcpUserTimeoutMilliseconds { get; init; }
+
+    /// <summary>tcp_keepidle, in seconds; 0 for the system's default, and when tcp_keepalive is off.</summary>
+    public double? TcpKeepIdleSeconds { get; init; }
+
+    /// <summary>max_client_conn.</summary>
+    public int? MaxClientConnections { get; init; }
+
+    /// <summary>max_prepared_statements; 0 when it is off, and before PgBouncer 1.21.</summary>
+    public int? MaxPreparedStatements { get; init; }
+
+    /// <summary>client_tls_sslmode, for example disable or require.</summary>
+    public string? ClientTlsMode { get; init; }
 }
 
 /// <summary>A pause that a pooler was in, or is.</summary>

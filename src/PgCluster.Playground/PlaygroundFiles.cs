@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using PgCluster.Adapters.Toml;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Pooling;
 
 namespace PgCluster.Playground;
 
@@ -67,7 +68,9 @@ internal static class PlaygroundFiles
     /// <param name="state">The playground.</param>
     /// <param name="paths">Where the playground's files are.</param>
     /// <param name="leaderTtl">leader.ttl: how long it takes until somebody else leads when a host is gone without a word.</param>
-    internal static string PoolerTemplate(PlaygroundState state, PlaygroundPaths paths, PlaygroundState.Pooler pooler, TimeSpan leaderTtl) => Lines(
+    /// <param name="version">PgBouncer's version; empty for a template that every version accepts.</param>
+    internal static string PoolerTemplate(
+        PlaygroundState state, PlaygroundPaths paths, PlaygroundState.Pooler pooler, TimeSpan leaderTtl, string version = "") => Lines([
         "; Rendered from pgbouncer.ini.template: change that one.",
         "[databases]",
         $"{AppDatabase} = host={{{{.Host}}}} port={{{{.Port}}}} dbname={{{{.Database}}}}",
@@ -93,8 +96,10 @@ internal static class PlaygroundFiles
         "; A host that is gone without a word: give up its connections at three quarters of leader.ttl, not after 15 min. Clients that come back wait by then, and",
         "; nothing that leads nowhere is left when somebody else leads.",
         string.Create(CultureInfo.InvariantCulture, $"tcp_user_timeout = {leaderTtl.TotalMilliseconds * 0.75:0}"),
+        .. ProductionTemplate.Keepalives(leaderTtl),
+        .. ProductionTemplate.PreparedStatements(version),
         "log_connections = 0",
-        "log_disconnections = 0");
+        "log_disconnections = 0"]);
 
     internal static string Render(string template, PlaygroundState.Server primary) => template
         .Replace("{{.Host}}", primary.Host, StringComparison.Ordinal)

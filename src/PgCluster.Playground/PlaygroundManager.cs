@@ -281,9 +281,10 @@ internal sealed class PlaygroundManager
 
     private static async Task StartPoolersAsync(PlaygroundRun run, TimeSpan leaderTtl, CancellationToken cancellationToken)
     {
+        var version = await run.Programs.PgBouncerVersionAsync(run.Time, cancellationToken).ConfigureAwait(false);
         foreach (var pooler in run.State.Poolers)
         {
-            var template = PlaygroundFiles.PoolerTemplate(run.State, run.Paths, pooler, leaderTtl);
+            var template = PlaygroundFiles.PoolerTemplate(run.State, run.Paths, pooler, leaderTtl, version);
             run.Home.Make(run.Paths.Of(pooler.Name));
             run.Write(run.Paths.PoolerTemplate(pooler.Name), template);
             run.Write(run.Paths.PoolerConfig(pooler.Name), PlaygroundFiles.Render(template, run.Primary));

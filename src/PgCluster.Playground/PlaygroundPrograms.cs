@@ -28,6 +28,15 @@ internal sealed record PlaygroundPrograms(string PostgresBin, string Etcd, strin
             PostgresBinaries.Find(null), Require(directories, "etcd", "etcd-server"), Require(directories, "pgbouncer", "pgbouncer"));
     }
 
+    /// <summary>For example 1.18.0.</summary>
+    internal async Task<string> PgBouncerVersionAsync(TimeProvider time, CancellationToken cancellationToken)
+    {
+        var output = await ProgramRunner.RunCheckedAsync(
+            new ProgramCommand(PgBouncer, ["--version"]), Reason.MissingProgram, TimeSpan.FromSeconds(30), time, cancellationToken)
+            .ConfigureAwait(false);
+        return output.Split('\n')[0].Split(' ')[^1];
+    }
+
     private static string Require(IReadOnlyList<string> directories, string program, string package) =>
         directories.Select(directory => Path.Combine(directory, program)).FirstOrDefault(File.Exists)
         ?? throw new PgClusterException(

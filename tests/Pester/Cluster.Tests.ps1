@@ -189,6 +189,17 @@ Describe 'A cluster' -Tag Cluster {
         (Get-PgClusterNode pg03).Suspended | Should -BeNullOrEmpty
     }
 
+    It 'asks for the nodes of a maintenance, and takes them from the pipeline' {
+        "$(Get-ErrorOf { Invoke-PgMaintenance -Reason x { 'work' } })" | Should -Match 'missing mandatory parameters: Name'
+        (Get-PgClusterNode pg03 | Invoke-PgMaintenance { throw 'ran' } -WhatIf 3> $null | Where-Object Name -EQ 'work').Node | Should -Be 'pg03'
+    }
+
+    It 'gives applications a connection string over all poolers' {
+        $uri = Get-PgConnectionString -User app 3> $null
+        foreach ($pooler in Get-PgPooler) { $uri | Should -Match "$($pooler.Host):$($pooler.Port)" }
+        Get-PgConnectionString Jdbc -CaFile /etc/ca.pem 3> $null | Should -Match '^jdbc:postgresql://.+/app\?sslmode=verify-full&sslrootcert=/etc/ca.pem&'
+    }
+
     It 'says which losses every acknowledged commit outlives' {
         $summary = Get-PgCluster
         $summary.SynchronousMode | Should -Be 'Manual'

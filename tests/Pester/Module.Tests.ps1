@@ -16,6 +16,7 @@ BeforeDiscovery {
         'Get-PgClusterLog'      = 'ConfigFile', 'Connection', 'Duration', 'Name', 'Operation', 'Source'
         'Get-PgClusterNode'     = 'ConfigFile', 'Connection', 'Name'
         'Get-PgClusterSession'  = , 'Name'
+        'Get-PgConnectionString' = 'CaFile', 'ConfigFile', 'Connection', 'Database', 'Driver', 'User'
         'Get-PgNodeHealth'      = 'ConfigFile', 'Connection', 'Name'
         'Get-PgDaemon'          = 'ConfigFile', 'Connection', 'Name'
         'Get-PgPlayground'      = , 'Name'

@@ -73,6 +73,10 @@ internal static class ConsoleRows
             TransactionTimeoutSeconds = Number("transaction_timeout"),
             ServerLoginRetrySeconds = Number("server_login_retry"),
             TcpUserTimeoutMilliseconds = Number("tcp_user_timeout"),
+            TcpKeepIdleSeconds = Number("tcp_keepalive") == 0 ? 0 : Number("tcp_keepidle"),
+            MaxClientConnections = (int?)Number("max_client_conn"),
+            MaxPreparedStatements = (int?)Number("max_prepared_statements") ?? 0,
+            ClientTlsMode = setup.Settings.GetValueOrDefault("client_tls_sslmode"),
         };
 
         double? Number(string key) => double.TryParse(setup.Setting(key), NumberStyles.Float, CultureInfo.InvariantCulture, out var value) ? value : null;

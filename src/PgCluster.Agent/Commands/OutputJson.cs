@@ -1,6 +1,7 @@
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using PgCluster.Engine.Pooling;
 
 namespace PgCluster.Agent.Commands;
 
@@ -18,6 +19,7 @@ namespace PgCluster.Agent.Commands;
 [JsonSerializable(typeof(IReadOnlyList<PlaygroundInfo>), TypeInfoPropertyName = "Playgrounds")]
 [JsonSerializable(typeof(ClusterEvent))]
 [JsonSerializable(typeof(ClusterSuspension))]
+[JsonSerializable(typeof(ConnectionAdvice))]
 [JsonSerializable(typeof(ElectionOutlook))]
 [JsonSerializable(typeof(MoveOutput))]
 [JsonSerializable(typeof(NodeSuspension))]

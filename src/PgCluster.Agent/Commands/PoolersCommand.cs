@@ -4,7 +4,7 @@ using PgCluster.Client;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster poolers [pause|resume|restart NAME]</c>.</summary>
+/// <summary><c>pgcluster poolers [pause|resume|restart NAME|connection-string]</c>.</summary>
 internal static class PoolersCommand
 {
     public static Command Create()
@@ -61,7 +61,7 @@ internal static class PoolersCommand
             return ExitCodes.Done;
         });
 
-        var command = new Command("poolers", "Shows every pooler with its state and where it leads.") { pause, resume, restart };
+        var command = new Command("poolers", "Shows every pooler with its state and where it leads.") { pause, resume, restart, ConnectionStringCommand.Create() };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var cluster = ConfigurationOptions.Open(parsed);

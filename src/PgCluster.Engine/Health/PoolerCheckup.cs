@@ -67,6 +67,7 @@ internal static class PoolerCheckup
             .. Each(known, "PoolMode", "a pause waits for transactions, not for sessions", Mode),
             .. Each(known, "ServerLoginRetry", "a server that was gone is tried again within 1 s", p => LoginRetry(p.Settings!)),
             .. Each(known, "TcpUserTimeout", "a host that is gone without a word is given up when clients wait for its successor", p => TcpUser(p.Settings!, facts.Config.Leader.Ttl)),
+            .. PoolerProductionChecks.Run(known),
             .. PoolerAccess.Check(facts),
         ];
         foreach (var check in checks)

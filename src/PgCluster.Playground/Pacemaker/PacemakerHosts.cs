@@ -200,10 +200,11 @@ internal sealed partial class PacemakerHosts
         });
         Write(ConfigFile, ConfigRenderer.Render(config, comments: true));
         PlaygroundAccess.WritePasswords(State, Paths.Cluster, Write);
+        var version = await _programs.PgBouncerVersionAsync(Network.Time, cancellationToken).ConfigureAwait(false);
         foreach (var pooler in State.Poolers)
         {
             // The file with its process id goes with the power, as one in /run does.
-            var template = PlaygroundFiles.PoolerTemplate(State, Paths.Cluster, pooler, config.Leader.Ttl)
+            var template = PlaygroundFiles.PoolerTemplate(State, Paths.Cluster, pooler, config.Leader.Ttl, version)
                 .Replace(Paths.Cluster.PoolerPidFile(pooler.Name), Path.Combine(Paths.Cluster.Sockets, "pgbouncer.pid"), StringComparison.Ordinal);
             Write(Paths.Cluster.PoolerTemplate(pooler.Name), template);
             Write(Paths.Cluster.PoolerConfig(pooler.Name), PlaygroundFiles.Render(template, State.Servers[0]));

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using PgCluster.Adapters.Process;
 using PgCluster.Bench.Hosts;
 using PgCluster.Client;
-using PgCluster.Playground.Hosts;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
@@ -13,8 +12,6 @@ namespace PgCluster.Tests.Integration.Failover;
 [Trait("Run", "all")]
 public sealed class LostHostTests
 {
-    private const string HostsVariable = "PGCLUSTER_TEST_HOSTS";
-
     // Votes and a promotion on a machine that may have more to do; what waits for a lost connection waits for minutes.
     private static readonly TimeSpan Lease = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan Moment = TimeSpan.FromSeconds(30);
@@ -22,44 +19,14 @@ public sealed class LostHostTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_primary_whose_host_is_cut_off_silently_is_fenced_and_replaced_and_comes_back()
-    {
-        Assert.SkipUnless(OperatingSystem.IsLinux() && OsAccount.IsRoot, "hosts are made of namespaces, and only root may make them");
-        HostNetwork network;
-        try
-        {
-            network = await HostNetwork.CreateAsync(new HostNetworkOptions(), TimeProvider.System, Token);
-        }
-        catch (PgClusterException e) when (e.Reason is Reason.NotSupportedHere or Reason.MissingProgram)
-        {
-            Assert.Skip(e.Message);
-            return;
-        }
-
-        try
-        {
-            // The hosts are to be reached from their own network only, so this very program goes on there.
-            var program = Path.ChangeExtension(typeof(LostHostTests).Assembly.Location, null);
-            var inside = network.AtHub(new ProgramCommand(
-                program, ["-noColor", "-explicit", "only", "-method", $"{typeof(LostHostTests).FullName}.{nameof(On_the_network_of_the_hosts)}"]));
-            var result = await ProgramRunner.RunAsync(
-                inside with { Environment = new Dictionary<string, string?>(network.Environment) { [HostsVariable] = network.Root } }, TimeSpan.FromMinutes(8), TimeProvider.System, Token);
-
-            Assert.True(result.ExitCode == 0, result.Output + result.Error);
-            Assert.Contains("Total: 1, Errors: 0, Failed: 0, Skipped: 0", result.Output, StringComparison.Ordinal);
-        }
-        finally
-        {
-            await network.RemoveAsync(CancellationToken.None);
-        }
-    }
+    public Task A_primary_whose_host_is_cut_off_silently_is_fenced_and_replaced_and_comes_back() =>
+        HubTest.RunAsync(typeof(LostHostTests), nameof(On_the_network_of_the_hosts));
 
     [Fact(Explicit = true)]
     public async Task On_the_network_of_the_hosts()
     {
-        Assert.SkipUnless(Environment.GetEnvironmentVariable(HostsVariable) is { Length: > 0 }, "it is the other test that runs this one, where the hosts are");
         var options = new HostedClusterOptions { Agent = TestAgent.Path, Settings = new Dictionary<string, string> { ["leader.ttl"] = "3s", ["etcd.timeout"] = "1s" } };
-        var network = HostNetwork.Open(Environment.GetEnvironmentVariable(HostsVariable)!, TimeProvider.System);
+        var network = HubTest.OpenNetwork();
         await using var cluster = new HostCluster(network, EtcdLayout.Shared, options);
         await cluster.StartAsync(Token);
         var old = await WaitUntilSoundAsync(cluster);

@@ -1,0 +1,47 @@
+using System.CommandLine;
+using PgCluster.Engine.Pooling;
+
+namespace PgCluster.Agent.Commands;
+
+/// <summary><c>pgcluster poolers connection-string</c>.</summary>
+internal static class ConnectionStringCommand
+{
+    public static Command Create()
+    {
+        var driver = new Option<ClientDriver>("--driver") { Description = "The syntax of the string; libpq when not given." };
+        var database = new Option<string?>("--database") { Description = "The database; postgres.database when not given." };
+        var user = new Option<string?>("--user") { Description = "The application's role; left out when not given." };
+        var caFile = new Option<string?>("--ca-file") { Description = "Path of the CA's certificate on the application's host." };
+        var command = new Command("connection-string", "Prints an application's connection string, with timeouts for a failover.")
+        {
+            driver, database, user, caFile,
+        };
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            if (!Enum.IsDefined(parsed.GetValue(driver)))
+            {
+                throw new PgClusterException(Reason.InvalidArgument, "--driver takes libpq, jdbc or npgsql.");
+            }
+
+            await using var cluster = ConfigurationOptions.Open(parsed);
+            var (text, warnings) = await cluster.GetConnectionStringAsync(
+                parsed.GetValue(driver), Given(database), Given(user), Given(caFile), cancellationToken);
+            if (parsed.GetValue(ConfigurationOptions.Json))
+            {
+                Output.Json(new ConnectionAdvice(text, warnings), OutputJson.Indented.ConnectionAdvice);
+                return ExitCodes.Done;
+            }
+
+            foreach (var warning in warnings)
+            {
+                Console.Error.WriteLine($"warning: {warning}");
+            }
+
+            Console.Out.WriteLine(text);
+            return ExitCodes.Done;
+
+            string? Given(Option<string?> option) => parsed.GetValue(option) is { Length: > 0 } value ? value : null;
+        });
+        return command;
+    }
+}

@@ -1,0 +1,21 @@
+using PgCluster.Engine.Pooling;
+
+namespace PgCluster.Client;
+
+/// <content>What applications need to connect.</content>
+internal sealed partial class ClusterConnection
+{
+    /// <summary>A connection string over all poolers of the configuration, without a password.</summary>
+    /// <param name="database">Null for postgres.database.</param>
+    /// <param name="user">Null to leave the role out.</param>
+    /// <param name="caFile">The CA's file on the application's host; null for tls.ca_file, where the poolers offer TLS.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the configuration has no pooler.</exception>
+    public async Task<(string Text, IReadOnlyList<string> Warnings)> GetConnectionStringAsync(
+        ClientDriver driver, string? database, string? user, string? caFile, CancellationToken cancellationToken)
+    {
+        var poolers = await GetPoolersAsync(cancellationToken).ConfigureAwait(false);
+        var config = _sites.Last.Config;
+        var advice = ConnectionAdvice.For(driver, config, poolers, new ClientLogin(database ?? config.Postgres.Database, user, caFile));
+        return (advice.ConnectionString, advice.Warnings);
+    }
+}

@@ -1,0 +1,102 @@
+using System.Diagnostics;
+using Npgsql;
+using PgCluster.Adapters.PgBouncer;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Topology;
+using PgCluster.Tests.Integration.Failover;
+using PgCluster.Tests.Integration.Fixtures;
+using PgCluster.Tests.Integration.Logs;
+
+namespace PgCluster.Tests.Integration.Applications;
+
+/// <summary>psycopg, JDBC with HikariCP and Npgsql, with the product's connection strings, at poolers with the production template.</summary>
+[Trait("Run", "all")]
+public sealed class DriverTests
+{
+    private static CancellationToken Token => ClusterLab.Token;
+
+    [Fact]
+    public async Task Drivers_see_no_error_in_a_planned_failover_and_write_again_after_a_crash()
+    {
+        DriverWriters.SkipUnlessInstalled();
+        await using var lab = new ServerTlsLab();
+        await lab.InitializeAsync();
+        await lab.TurnOnSslAsync();
+        await UseProductionTemplateAsync(lab);
+        var checks = await lab.Cluster.CheckAsync(Token);
+        Assert.DoesNotContain(checks, c => c.Status != CheckStatus.Passed && c.Evidence.Contains("pooler", StringComparison.Ordinal));
+        Assert.Contains(checks, c => c.Name == "PreparedStatements");
+        await using var source = NpgsqlDataSource.Create(lab.ConnectionString("app"));
+        await using var create = source.CreateCommand(DriverWriters.CreateTable);
+        await create.ExecuteNonQueryAsync(Token);
+
+        var password = new Uri(lab.Info.ClientUri).UserInfo.Split(':')[1];
+        await using var libpq = await StartAsync(ClientDriver.Libpq);
+        await using var jdbc = await StartAsync(ClientDriver.Jdbc);
+        await using var npgsql = await StartAsync(ClientDriver.Npgsql);
+        DriverWriters[] all = [libpq, jdbc, npgsql];
+        await UntilAllWriteAsync();
+
+        await lab.FailOverAsync(new FailoverRequest { Actor = "it@here", Why = "drivers" });
+        await UntilAllWriteAsync();
+        Assert.All(all, writers => Assert.Empty(writers.Errors));
+
+        var crashed = await lab.PrimaryAsync();
+        await lab.EndPostmasterAsync(crashed, UnixSignal.Kill);
+        await lab.WaitUntilLedAndSoundAsync();
+        await UntilAllWriteAsync();
+
+        string[] acknowledged = [.. all.SelectMany(writers => writers.Commits)];
+        await using var read = source.CreateCommand("SELECT string_agg(concat_ws(' ', driver, writer, number), ',') FROM driver_writes");
+        Assert.Empty(acknowledged.Except(((string)(await read.ExecuteScalarAsync(Token))!).Split(',')));
+        foreach (var writers in all)
+        {
+            TestContext.Current.TestOutputHelper!.WriteLine($"{writers.Driver}: {writers.Errors.Count} errors: {string.Join("; ", writers.Errors.Distinct())}");
+        }
+
+        async Task<DriverWriters> StartAsync(ClientDriver driver)
+        {
+            var (text, _) = await lab.Cluster.GetConnectionStringAsync(driver, null, "app", null, Token);
+            Assert.Matches("verify-full|VerifyFull", text);
+            return new DriverWriters(driver, text, password);
+        }
+
+        async Task UntilAllWriteAsync()
+        {
+            await lab.WaitUntilSoundAsync();
+            var (primary, since) = (lab.Config.Node(await lab.PrimaryAsync()), Stopwatch.GetTimestamp());
+            await Task.WhenAll(all.Select(writers => writers.UntilAllWriteAsync(primary.Host, primary.Port, since)));
+        }
+    }
+
+    private static async Task UseProductionTemplateAsync(ClusterLab lab)
+    {
+        var config = lab.Config with { Postgres = lab.Config.Postgres with { CaFile = lab.Config.Tls.CaFile } };
+        var primary = config.Node(await lab.PrimaryAsync());
+        foreach (var pooler in config.Poolers)
+        {
+            await ReplaceAsync(pooler);
+            lab.Process("pgbouncer-" + pooler.Name).Signal(UnixSignal.Hangup);
+        }
+
+        await Poll.UntilAsync(
+            "the poolers have read the template",
+            async () => (await lab.Cluster.GetPoolersAsync(Token)).All(p => p.Settings?.MaxClientConnections == ProductionTemplate.MaxClients));
+
+        async Task ReplaceAsync(PoolerConfig pooler)
+        {
+            var running = PgBouncerFile.Read(await File.ReadAllTextAsync(pooler.ConfigFile, Token), pooler.ConfigFile).Entries;
+            File.CreateSymbolicLink(ProductionTemplate.AuthFile(pooler), running.Single(e => e.Name == "auth_file").Value);
+            await File.WriteAllTextAsync(
+                ProductionTemplate.HbaFile(pooler), "local all all scram-sha-256\nhostssl all all 127.0.0.1/32 scram-sha-256\n", Token);
+
+            // The playground finds its PgBouncer by the pidfile.
+            var text = ProductionTemplate.Text(config, pooler, PgBouncerServer.Version) + $"pidfile = {running.Single(e => e.Name == "pidfile").Value}\n";
+            await File.WriteAllTextAsync(pooler.TemplateFile, text, Token);
+            await new PoolerTemplate(pooler.TemplateFile, pooler.ConfigFile, config.Postgres.Database)
+                .WriteAsync(new PoolerTarget(new PrimaryAddress(primary.Host, primary.Port)), Token);
+        }
+    }
+}

@@ -1,0 +1,89 @@
+using System.Diagnostics;
+using Npgsql;
+using PgCluster.Bench.Hosts;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Applications;
+
+/// <summary>
+/// A power cut of the host that has the primary and the first pooler of the connection string. Without the string's timeouts the
+/// writers would hang for as long as TCP retransmits, which is 15 minutes.
+/// </summary>
+[Trait("Run", "all")]
+public sealed class LostPoolerHostTests
+{
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public Task Drivers_write_again_after_a_power_cut_of_their_first_host()
+    {
+        DriverWriters.SkipUnlessInstalled();
+        return HubTest.RunAsync(typeof(LostPoolerHostTests), nameof(On_the_network_of_the_hosts));
+    }
+
+    [Fact(Explicit = true)]
+    public async Task On_the_network_of_the_hosts()
+    {
+        await using var cluster = new HostCluster(HubTest.OpenNetwork(), EtcdLayout.Shared, new HostedClusterOptions { Agent = TestAgent.Path });
+        await cluster.StartAsync(Token);
+        var (roles, amiss, _) = await cluster.WaitUntilSoundAsync(TimeSpan.FromSeconds(150), Token);
+        Assert.True(roles?.Primary == "pg01", $"{roles} {amiss}");
+        var first = cluster.Host("pg01");
+        await using (var source = DirectSource.Open(first.Address, "app", Poll.Budget))
+        {
+            await using var create = source.CreateCommand(DriverWriters.CreateTable);
+            await create.ExecuteNonQueryAsync(Token);
+        }
+
+        await using var libpq = await StartAsync(ClientDriver.Libpq);
+        await using var jdbc = await StartAsync(ClientDriver.Jdbc);
+        await using var npgsql = await StartAsync(ClientDriver.Npgsql);
+        DriverWriters[] all = [libpq, jdbc, npgsql];
+        await Task.WhenAll(all.Select(writers => writers.UntilAllWriteAsync(first.Address, 5432, 0)));
+
+        var cut = Stopwatch.GetTimestamp();
+        await first.PowerOffAsync(Token);
+        var (primary, promoted) = await UntilPromotedAsync([cluster.Host("pg02").Address, cluster.Host("pg03").Address]);
+
+        var output = TestContext.Current.TestOutputHelper!;
+        output.WriteLine($"promotion {Stopwatch.GetElapsedTime(cut, promoted).TotalSeconds:0.0} s after the power cut");
+        foreach (var writers in all)
+        {
+            var delay = Stopwatch.GetElapsedTime(promoted, await writers.UntilAllWriteAsync(primary, 5432, cut));
+            output.WriteLine(
+                $"{writers.Driver}: all write {delay.TotalSeconds:0.0} s after it; {writers.Errors.Count} errors: {string.Join("; ", writers.Errors.Distinct())}");
+        }
+
+        async Task<DriverWriters> StartAsync(ClientDriver driver) =>
+            new(driver, (await cluster.Client.GetConnectionStringAsync(driver, null, "app", null, Token)).Text, null);
+    }
+
+    private static async Task<(string Address, long At)> UntilPromotedAsync(string[] standbys)
+    {
+        string? primary = null;
+        await Poll.UntilAsync("a standby is promoted", async () =>
+        {
+            foreach (var address in standbys)
+            {
+                primary ??= await IsPrimaryAsync(address) ? address : null;
+            }
+
+            return primary is not null;
+        });
+        return (primary!, Stopwatch.GetTimestamp());
+    }
+
+    private static async Task<bool> IsPrimaryAsync(string address)
+    {
+        try
+        {
+            await using var source = DirectSource.Open(address, "app", TimeSpan.FromSeconds(2));
+            await using var command = source.CreateCommand("SELECT pg_is_in_recovery()");
+            return await command.ExecuteScalarAsync(Token) is false;
+        }
+        catch (NpgsqlException)
+        {
+            return false;
+        }
+    }
+}
