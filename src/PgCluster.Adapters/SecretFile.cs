@@ -56,7 +56,7 @@ internal static class SecretFile
         [
             config.Tls.KeyFile, config.Etcd.KeyFile, config.Etcd.PasswordFile, config.Postgres.PasswordFile, .. config.Poolers.Select(p => p.PasswordFile),
             .. config.Notifications.SelectMany(n => new[] { n.UrlFile, n.PasswordFile }),
-            .. config.Nodes.Where(n => Directory.Exists(n.DataDirectory)).Select(n => n.LogFile.Length > 0 ? n.LogFile : PackagedServer.LogFile(n.DataDirectory)),
+            .. config.Nodes.Where(n => Directory.Exists(n.DataDirectory)).SelectMany(n => ServerLogFile.Candidates(config.Name, n)),
         ];
         return [.. files.Distinct().Where(File.Exists).Where(IsOpen)];
     }

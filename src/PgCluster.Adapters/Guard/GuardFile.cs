@@ -1,11 +1,12 @@
 using System.IO.MemoryMappedFiles;
+using System.Security.Cryptography;
 using System.Text;
 using PgCluster.Adapters.Process;
 
 namespace PgCluster.Adapters.Guard;
 
 /// <summary>
-/// What an agent and its guard tell each other: one page of memory that both have mapped, backed by a file beside the data directory. It is made once, in full, so that
+/// What an agent and its guard tell each other: one page of memory that both have mapped, backed by a file. It is made once, in full, so that
 /// a disk without room keeps nobody from writing a deadline.
 /// </summary>
 internal sealed class GuardFile : IDisposable
@@ -87,8 +88,37 @@ internal sealed class GuardFile : IDisposable
         }
     }
 
-    /// <summary>Path of the file of a data directory.</summary>
-    internal static string PathOf(string dataDirectory) => Path.TrimEndingDirectorySeparator(dataDirectory) + ".guard";
+    /// <summary>Path of the file of a data directory: in the runtime directory where there is one, else beside the data directory.</summary>
+    internal static string PathOf(string dataDirectory, string runtimeDirectory = "")
+    {
+        var data = Path.TrimEndingDirectorySeparator(dataDirectory);
+        return runtimeDirectory.Length == 0 ? data + ".guard"
+            : Path.Combine(runtimeDirectory, $"{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(data)), 0, 8)}.guard");
+    }
+
+    /// <summary>
+    /// The file beside the data directory, where a running guard reads it; else null. Earlier versions know only that file, and so does
+    /// an agent without a runtime directory.
+    /// </summary>
+    internal static GuardFile? OpenBesideIfInUse(string dataDirectory)
+    {
+        try
+        {
+            var file = File.Exists(PathOf(dataDirectory)) ? Open(PathOf(dataDirectory)) : null;
+            if (file?.Guard.IsRunning == true)
+            {
+                return file;
+            }
+
+            file?.Dispose();
+            return null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // It belongs to another user, so no agent of this one has written a deadline there.
+            return null;
+        }
+    }
 
     /// <summary>Opens it, made when it is missing.</summary>
     /// <exception cref="IOException">It can be neither read nor made.</exception>

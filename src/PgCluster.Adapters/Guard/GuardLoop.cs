@@ -10,6 +10,9 @@ namespace PgCluster.Adapters.Guard;
 /// </summary>
 internal static class GuardLoop
 {
+    /// <summary>The environment variable in which the agent names the guard's file. Agents of earlier versions do not set it.</summary>
+    public const string FileVariable = "PGCLUSTER_GUARD_FILE";
+
     // Bounds how late a deadline is seen that was brought forward, and how soon the guard of a data directory that was removed ends.
     private static readonly TimeSpan LongestSleep = TimeSpan.FromMilliseconds(200);
 
@@ -18,7 +21,8 @@ internal static class GuardLoop
     /// <param name="time">The clock of its log, and of the wait for what it has killed.</param>
     public static async Task RunAsync(string dataDirectory, TextWriter log, TimeProvider time)
     {
-        using var file = GuardFile.Open(GuardFile.PathOf(dataDirectory));
+        var path = Environment.GetEnvironmentVariable(FileVariable);
+        using var file = GuardFile.Open(path ?? GuardFile.PathOf(dataDirectory));
         var self = ProcessIdentity.Find(Environment.ProcessId)!.Value;
         if (file.Guard is { IsRunning: true } other && other != self)
         {
@@ -34,6 +38,12 @@ internal static class GuardLoop
             var left = TimeSpan.FromTicks((deadline - BootClock.NowNanoseconds) / 100);
             if (deadline > 0 && left <= TimeSpan.Zero)
             {
+                if (IsReplaced(dataDirectory, self))
+                {
+                    file.Deadline = 0;
+                    return;
+                }
+
                 await KillAsync(dataDirectory, log, time).ConfigureAwait(false);
                 if (file.Deadline == deadline)
                 {
@@ -45,6 +55,13 @@ internal static class GuardLoop
 
             BootClock.Sleep(deadline > 0 && left < LongestSleep ? left : LongestSleep);
         }
+    }
+
+    /// <summary>True when another guard has a deadline in the file beside the data directory: the agent was downgraded.</summary>
+    private static bool IsReplaced(string dataDirectory, ProcessIdentity self)
+    {
+        using var beside = GuardFile.OpenBesideIfInUse(dataDirectory);
+        return beside is not null && beside.Guard != self && beside.Deadline > BootClock.NowNanoseconds;
     }
 
     private static async Task KillAsync(string dataDirectory, TextWriter log, TimeProvider time)

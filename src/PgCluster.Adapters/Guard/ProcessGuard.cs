@@ -1,5 +1,6 @@
 using System.Globalization;
 using Microsoft.Extensions.Logging;
+using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Leadership;
@@ -18,30 +19,42 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly SemaphoreSlim _gate = new(1, 1);
-    private readonly GuardFile _file;
+    private readonly GuardFile _opened;
+    private volatile GuardFile _file;
+    private string _path;
     private bool _watchdogRequired;
 
     /// <summary>Opens the guard of a data directory; starts nothing yet.</summary>
     /// <param name="command">The program and its first arguments, before the data directory: what runs <see cref="GuardLoop"/>.</param>
     /// <param name="logFile">Where the guard says what it did.</param>
     /// <param name="time">The clock of waits.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the file beside the data directory cannot be written.</exception>
-    public ProcessGuard(IReadOnlyList<string> command, string dataDirectory, string logFile, TimeProvider time, ILogger<ProcessGuard> logger)
+    /// <param name="runtimeDirectory">Where the guard's file is; empty for beside the data directory.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: that file cannot be written.</exception>
+    public ProcessGuard(
+        IReadOnlyList<string> command, string dataDirectory, string logFile, TimeProvider time, ILogger<ProcessGuard> logger,
+        string runtimeDirectory = "")
     {
         _command = command;
         _dataDirectory = dataDirectory;
         _logFile = logFile;
         _time = time;
         _logger = logger;
-        var path = GuardFile.PathOf(dataDirectory);
+        _path = GuardFile.PathOf(dataDirectory, runtimeDirectory);
         try
         {
-            _file = GuardFile.Open(path);
+            if (runtimeDirectory.Length > 0)
+            {
+                PrivateDirectory.Create(runtimeDirectory, null);
+            }
+
+            _file = _opened = GuardFile.Open(_path);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             throw new PgClusterException(
-                Reason.InvalidConfiguration, $"the agent cannot write {path}, which it needs beside the data directory: {e.Message}; let its user write in that directory", e);
+                Reason.InvalidConfiguration,
+                $"the agent cannot write its guard's file {_path}: {e.Message}; set agent.handoff_directory to a directory of the agent's user",
+                e);
         }
 
         // A deadline that no guard looks at is of an earlier start of the machine.
@@ -49,6 +62,8 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
         {
             _file.Deadline = 0;
         }
+
+        JoinGuardBeside();
     }
 
     /// <summary>Says which watchdog the guard is to use; also one that runs already.</summary>
@@ -93,6 +108,7 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
     public void Dispose()
     {
         _file.Dispose();
+        _opened.Dispose();
         _gate.Dispose();
     }
 
@@ -101,13 +117,17 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
-            if (_file.Guard.IsRunning)
+            if (_file.Guard.IsRunning || JoinGuardBeside())
             {
                 return;
             }
 
-            using var process = await DetachedProcess.StartAsync(
-                new ProgramCommand(_command[0], [.. _command.Skip(1), _dataDirectory]) { WorkingDirectory = "/" }, _logFile, cancellationToken).ConfigureAwait(false);
+            var command = new ProgramCommand(_command[0], [.. _command.Skip(1), _dataDirectory])
+            {
+                WorkingDirectory = "/",
+                Environment = new Dictionary<string, string?> { [GuardLoop.FileVariable] = _path },
+            };
+            using var process = await DetachedProcess.StartAsync(command, _logFile, cancellationToken).ConfigureAwait(false);
             var began = _time.GetTimestamp();
             while (!_file.Guard.IsRunning)
             {
@@ -126,6 +146,27 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
         {
             _gate.Release();
         }
+    }
+
+    /// <summary>
+    /// Continues with the guard of an earlier version, which reads the file beside the data directory. It has that agent's last deadline,
+    /// and would kill the server if this agent wrote its deadlines elsewhere.
+    /// </summary>
+    private bool JoinGuardBeside()
+    {
+        if (_path == GuardFile.PathOf(_dataDirectory) || GuardFile.OpenBesideIfInUse(_dataDirectory) is not { } beside)
+        {
+            return false;
+        }
+
+        if (_file.WatchdogLimit > TimeSpan.Zero)
+        {
+            (beside.WatchdogMargin, beside.WatchdogLimit, beside.WatchdogDevice) = (_file.WatchdogMargin, _file.WatchdogLimit, _file.WatchdogDevice);
+        }
+
+        (_file, _path) = (beside, GuardFile.PathOf(_dataDirectory));
+        _opened.Deadline = 0;
+        return true;
     }
 
     [LoggerMessage(3101, LogLevel.Information, "The guard of {DataDirectory} runs as process {Pid}")]

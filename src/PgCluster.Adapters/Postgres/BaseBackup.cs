@@ -4,7 +4,8 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>A new copy of the upstream. The node's old files stay as they are until it is complete: <see cref="CopyPlace"/> says where it lies meanwhile, <see cref="CopySwap"/> puts it in place.</summary>
-internal sealed class BaseBackup(string dataDirectory, UpstreamLink link, RejoinTools tools, OsAccount? owner, TimeProvider time)
+internal sealed class BaseBackup(
+    string dataDirectory, RewindWork rewind, UpstreamLink link, RejoinTools tools, OsAccount? owner, TimeProvider time)
 {
     private readonly CopyPlace _data = CopyPlace.OfData(dataDirectory);
     private List<CopyPlace> _places = [];
@@ -79,15 +80,13 @@ internal sealed class BaseBackup(string dataDirectory, UpstreamLink link, Rejoin
             PrivateDirectory.Create(OldOf(place), owner);
         }
 
-        if (_data.Stays && !OperatingSystem.IsWindows())
+        if (_data.Stays)
         {
-            // A new file system is open to everybody, and PostgreSQL does not start so.
-            using var rights = FileRights.Of(owner);
-            File.SetUnixFileMode(_data.Location, File.GetUnixFileMode(_data.Copy));
+            new CopySwap(_data, owner).AdoptMode();
         }
 
         new CopySwap(_data, owner).Run([.. _places.SelectMany(place => place.Out(OldOf(place))), .. Enumerable.Reverse(_places).SelectMany(place => place.In())]);
-        new RewindWork(dataDirectory).Remove();
+        rewind.Remove();
         if (kept is null)
         {
             return null;
@@ -118,7 +117,6 @@ internal sealed class BaseBackup(string dataDirectory, UpstreamLink link, Rejoin
     /// <summary>Where the node's own configuration lies meanwhile; null when it has none.</summary>
     private string? SaveOwnFiles()
     {
-        var rewind = new RewindWork(dataDirectory);
         if (rewind.Phase != RewindPhase.None)
         {
             // The data directory may have the configuration of another node by now.

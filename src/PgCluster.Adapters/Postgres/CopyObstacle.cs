@@ -21,6 +21,8 @@ internal static class CopyObstacle
 
     private static string? OfData(string data) => MountPoints.Within(data).FirstOrDefault(point => point is not ("" or CopyPlace.Wal)) is { } point
         ? $"'{point}' in its data directory is a mount point: mount it outside of '{data}'"
+        : !Directory.Exists(data) && Directory.Exists(Path.GetDirectoryName(data)) && !new OutsideFiles(data).ParentIsWritable
+            ? $"its data directory is missing, and the agent cannot create it: install -d -o postgres -g postgres -m 700 '{data}'"
         : null;
 
     private static string? OfLinked(CopyPlace place, string data)

@@ -24,14 +24,19 @@ internal sealed record CopyPlace(string Location, string Link, bool Stays = true
     /// <summary>What was replaced, until the new server runs.</summary>
     internal string Old => Path.Combine(Work, "old");
 
-    internal bool IsEmpty => !Directory.Exists(Location) || !(MountPoints.Contains(Location) ? Content(Location) : Directory.EnumerateFileSystemEntries(Location)).Any();
+    internal bool IsEmpty => !Directory.Exists(Location) || !(Stays ? Content(Location) : Directory.EnumerateFileSystemEntries(Location)).Any();
 
     internal bool IsTablespace => Link.StartsWith(Tablespaces, StringComparison.Ordinal);
 
     internal static CopyPlace OfData(string dataDirectory)
     {
         var data = DataDirectoryProcesses.RealPath(dataDirectory);
-        return new CopyPlace(data, "", MountPoints.Within(data).Count > 0);
+        var renamed = new CopyPlace(data, "", Stays: false);
+        var inPlace = renamed with { Stays = true };
+
+        // A base backup that was interrupted is found where it began, whatever has become of the parent's permissions.
+        return MountPoints.Within(data).Count > 0 || Directory.Exists(inPlace.Work)
+            || (Directory.Exists(data) && !Directory.Exists(renamed.Work) && !new OutsideFiles(data).ParentIsWritable) ? inPlace : renamed;
     }
 
     /// <summary>All places of a node, the data directory first.</summary>

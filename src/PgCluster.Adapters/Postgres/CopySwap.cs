@@ -31,6 +31,16 @@ internal sealed class CopySwap(CopyPlace data, OsAccount? owner)
         DurableFile.Delete(Journal);
     }
 
+    /// <summary>Gives a data directory that stays the mode of its new content: PostgreSQL refuses the mode of a new file system.</summary>
+    internal void AdoptMode()
+    {
+        if (!OperatingSystem.IsWindows())
+        {
+            using var rights = FileRights.Of(owner);
+            File.SetUnixFileMode(data.Location, File.GetUnixFileMode(data.Copy));
+        }
+    }
+
     internal void Announce(IEnumerable<Rename> renames) =>
         DurableFile.Write(Journal, string.Join('\0', renames.Select(rename => $"{rename.From}\0{rename.To}")), UnixFileMode.UserRead | UnixFileMode.UserWrite, owner);
 

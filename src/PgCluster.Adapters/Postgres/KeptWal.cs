@@ -47,13 +47,10 @@ internal sealed class KeptWal(LocalPostgresOptions options, OsAccount? owner, Ti
         }
     }
 
-    /// <summary>Beside the data directory; inside it where it is a mount point whose parent the server's user cannot write to.</summary>
-    private string PathPrefix()
-    {
-        var data = CopyPlace.OfData(options.DataDirectory);
-        var isParentOurs = OsAccount.OwnerOf(Path.GetDirectoryName(data.Location)!) == OsAccount.OwnerOf(data.Location);
-        return (data with { Stays = data.Stays && !isParentOurs }).Named(Prefix);
-    }
+    /// <summary>Inside the data directory only as a last resort: the next rewind removes them there.</summary>
+    private string PathPrefix() => new OutsideFiles(options.DataDirectory, options.HomeDirectory) is { HasRoom: true } outside
+        ? outside.PathOf(Prefix)
+        : new CopyPlace(DataDirectoryProcesses.RealPath(options.DataDirectory), "").Named(Prefix);
 
     private void MakeRoom(string prefix, long limit)
     {

@@ -18,8 +18,11 @@ internal sealed record LocalPostgresOptions
     /// <summary>Directory of the postgres program; found by the data directory's version when empty.</summary>
     public string BinDirectory { get; init; } = "";
 
-    /// <summary>postgresql.conf, where it is not in the data directory; found where Debian keeps it when empty.</summary>
+    /// <summary>postgresql.conf, where it is not in the data directory; see <see cref="ConfigFileLocator"/> when empty.</summary>
     public string ConfigFile { get; init; } = "";
+
+    /// <summary>Replaces the home directory of the server's user for <see cref="OutsideFiles"/>; empty for the real one.</summary>
+    public string HomeDirectory { get; init; } = "";
 
     /// <summary>What the server writes to standard error is appended here; beside the data directory, with .log added, when empty.</summary>
     public string LogFile { get; init; } = "";

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using PgCluster.Adapters.Process;
 using PgCluster.Engine.Membership;
 
 namespace PgCluster.Adapters.Postgres;
@@ -17,13 +18,18 @@ internal sealed partial class LocalPostgresServer
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
         try
         {
+            var made = New();
+            RefuseUnlessRoom(made);
             if ((await SurveyNewAsync(cancellationToken).ConfigureAwait(false)).Obstacle is { } obstacle)
             {
                 throw new PgClusterException(Reason.PreflightFailed, $"No server can be made on {_options.NodeName}: {obstacle}") { Target = _options.NodeName };
             }
 
-            var made = New();
-            RefuseUnlessRoom(made);
+            if (MountPoints.Contains(InData(CopyPlace.Wal)))
+            {
+                throw Unavailable($"cannot be created, because {InData(CopyPlace.Wal)} is a mount point: mount that file system elsewhere");
+            }
+
             await made.MakeAsync(order, _options.User, await RolesAsync(cancellationToken).ConfigureAwait(false), Tools(), cancellationToken).ConfigureAwait(false);
             var control = await ControlFile.ReadAsync(made.Made, FindBinDirectory, _time, cancellationToken).ConfigureAwait(false);
             var system = control.SystemIdentifier.ToString(CultureInfo.InvariantCulture);
@@ -114,9 +120,10 @@ internal sealed partial class LocalPostgresServer
         var directory = DataDirectoryProcesses.RealPath(_options.DataDirectory);
         return Path.GetDirectoryName(directory) is not { } parent || !Directory.Exists(parent) ? $"the directory around {directory} is missing"
             : MountPoints.FindMissing(directory) is { } missing ? $"the file system of '{missing}' is not mounted, and the server would lie below it: mount it"
-            : MountPoints.Contains(directory) ? $"{directory} is a mount point, and what is made takes its place by a rename: let the data directory be one below it"
             : OsAccount.IsRoot && Owner is null ? $"{directory}, or the directory around it, belongs to root, and PostgreSQL does not run as root: give it to the server's user"
-            : null;
+            : Directory.Exists(directory) && !WriteAccess.IsGranted(directory, Owner) && CopyPlace.OfData(directory).Stays
+                ? $"the server's user cannot write to {directory}: make that user its owner"
+            : CopyObstacle.OfNode(directory);
     }
 
     private string? PasswordObstacle()

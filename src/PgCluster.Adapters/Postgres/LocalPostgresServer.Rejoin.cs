@@ -106,8 +106,9 @@ internal sealed partial class LocalPostgresServer
 
             // pg_rewind may need WAL from the archive.
             EditAutoConf_NeedsGate(ResumeRestore);
+            RememberConfigFile();
             var rewind = new PgRewind(
-                _options.DataDirectory, FindBinDirectory(), FindConfigFile(), link, Tools(), Owner, _time);
+                _options.DataDirectory, FindBinDirectory(), FindConfigFile(), Rewinding(), link, Tools(), Owner, _time);
             var changed = await ReachAsync(upstream, () => rewind.RunAsync(cancellationToken)).ConfigureAwait(false);
             var inForce = await ConnectionInForceAsync(cancellationToken).ConfigureAwait(false);
             EditAutoConf_NeedsGate(conf => SetUpstream(conf, upstream, inForce));
@@ -132,8 +133,9 @@ internal sealed partial class LocalPostgresServer
         {
             await RefuseRunning_NeedsGateAsync("cloned", cancellationToken).ConfigureAwait(false);
             Swap().TakeBack();
+            RememberConfigFile();
             var link = await LinkAsync(upstream, cancellationToken).ConfigureAwait(false);
-            var backup = new BaseBackup(_options.DataDirectory, link, Tools(), Owner, _time);
+            var backup = new BaseBackup(_options.DataDirectory, Rewinding(), link, Tools(), Owner, _time);
 
             // A node that has no configuration of its own gets the upstream's, which says where the upstream listens.
             var hasOwn = FindConfigFile().Length > 0 || (Directory.Exists(_options.DataDirectory) && NodeFiles.Find(_options.DataDirectory).Count > 0);
@@ -231,7 +233,7 @@ internal sealed partial class LocalPostgresServer
     /// <summary>Copies the WAL that a new base backup is about to replace, unless the upstream has all of it.</summary>
     private async Task<string?> KeepWalAsync(UpstreamLink link, CancellationToken cancellationToken)
     {
-        if (PgRewind.DiscardedFiles(_options.DataDirectory) is { } saved)
+        if (PgRewind.DiscardedFiles(Rewinding()) is { } saved)
         {
             return Kept().Keep(saved, move: false);
         }
@@ -322,7 +324,7 @@ internal sealed partial class LocalPostgresServer
             CleanShutdown = control.Control.IsClean,
             Checkpoint = control.Control.CheckpointLsn,
             CanBeRewound = control.CanBeRewound,
-            HalfRewound = new RewindWork(_options.DataDirectory).Phase != RewindPhase.None,
+            HalfRewound = Rewinding().Phase != RewindPhase.None,
         };
         if (status is { State: NodeState.Running or NodeState.NotStreaming, Timeline: > 0 })
         {
@@ -360,7 +362,7 @@ internal sealed partial class LocalPostgresServer
     private async Task<UpstreamLink> LinkAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         // A rewind that was cut short may have left another node's configuration in the data directory, a swap none at all.
-        var work = new RewindWork(_options.DataDirectory);
+        var work = Rewinding();
         var own = work.Phase != RewindPhase.None ? work.OwnFiles : Swap().IsCutShort ? BaseBackup.OwnFiles(CopyPlace.OfData(_options.DataDirectory)) : _options.DataDirectory;
         var path = Path.Combine(own, PostgresAutoConf.FileName);
         var conf = PostgresAutoConf.Parse(File.Exists(path) ? await File.ReadAllTextAsync(path, cancellationToken).ConfigureAwait(false) : "");
@@ -387,6 +389,8 @@ internal sealed partial class LocalPostgresServer
 
         return _copyObstacle.Text;
     }
+
+    private RewindWork Rewinding() => new(_options.DataDirectory, _options.HomeDirectory);
 
     private CopySwap Swap() => new(CopyPlace.OfData(_options.DataDirectory), Owner);
 

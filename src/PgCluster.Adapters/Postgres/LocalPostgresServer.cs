@@ -45,7 +45,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     {
         _options = options with
         {
-            LogFile = options.LogFile.Length > 0 ? options.LogFile : PackagedServer.LogFile(options.DataDirectory),
+            LogFile = options.LogFile.Length > 0 ? options.LogFile : ServerLogFile.Outside(options.DataDirectory),
         };
         _time = time;
         _logger = logger;
@@ -344,7 +344,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
 
     private async Task<ProcessIdentity> Spawn_NeedsGateAsync(string[]? fallback, CancellationToken cancellationToken)
     {
-        if (new RewindWork(_options.DataDirectory).Phase is { } phase and not RewindPhase.None)
+        if (Rewinding().Phase is { } phase and not RewindPhase.None)
         {
             throw Unavailable($"must not be started: a rewind of its data directory did not come to its end ({phase}). Rewind it again, or clone it");
         }
@@ -356,6 +356,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
             EditAutoConf_NeedsGate(StandbySettings.ClearRecoveryTargets);
         }
 
+        RememberConfigFile();
         if (fallback is null)
         {
             Fallback.Remove();
@@ -518,7 +519,10 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     private string FindBinDirectory() =>
         _options.BinDirectory.Length > 0 ? _options.BinDirectory : PostgresBinaries.Find(PostgresBinaries.ReadMajor(_options.DataDirectory));
 
-    private string FindConfigFile() => _options.ConfigFile.Length > 0 ? _options.ConfigFile : PackagedServer.ConfigFile(_options.DataDirectory);
+    private string FindConfigFile() =>
+        _options.ConfigFile.Length > 0 ? _options.ConfigFile : new ConfigFileLocator(_options.DataDirectory).Find();
+
+    private void RememberConfigFile() => new ConfigFileLocator(_options.DataDirectory).Remember(Owner);
 
     private string InData(string name) => Path.Combine(_options.DataDirectory, name);
 

@@ -4,8 +4,8 @@ using PgCluster.Engine.Membership;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// A new server, made in a directory beside the data directory, which it takes the place of in one step when it is complete. A mark says for which operation it was made:
-/// nothing else is ever removed.
+/// A new server. It is created beside the data directory and renamed when it is complete; where the data directory cannot be renamed,
+/// it is created inside and put in place like a base backup. A mark names the operation: nothing else is ever removed.
 /// </summary>
 internal sealed class NewCluster
 {
@@ -14,20 +14,22 @@ internal sealed class NewCluster
 
     private readonly string _dataDirectory;
     private readonly OsAccount? _owner;
+    private readonly CopyPlace _place;
     private readonly string _work;
 
     internal NewCluster(string dataDirectory, OsAccount? owner)
     {
         _dataDirectory = DataDirectoryProcesses.RealPath(dataDirectory);
         _owner = owner;
-        _work = _dataDirectory + ".pgcluster-new";
+        _place = CopyPlace.OfData(dataDirectory);
+        _work = _place.Stays ? _place.Work : _place.Named("pgcluster-new");
     }
 
     /// <summary>Where it is until it is put in place.</summary>
     internal string Made => Path.Combine(_work, "data");
 
     /// <summary>Whether the data directory is missing or empty.</summary>
-    internal bool HasRoom => !Directory.Exists(_dataDirectory) || !Directory.EnumerateFileSystemEntries(_dataDirectory).Any();
+    internal bool HasRoom => _place.Stays && Swap.IsCutShort ? IsHalfPlaced : _place.IsEmpty;
 
     /// <summary>Runs initdb and gives roles their passwords. Nothing is left when it fails.</summary>
     internal async Task MakeAsync(NewServerOrder order, string superuser, string statements, RejoinTools tools, CancellationToken cancellationToken)
@@ -69,24 +71,43 @@ internal sealed class NewCluster
     /// <summary>Puts it in the data directory's place, which has to be free. A directory that is there goes first, and only when it is empty.</summary>
     internal void Place()
     {
-        if (Directory.Exists(_dataDirectory))
+        if (_place.Stays)
         {
-            Directory.Delete(_dataDirectory);
+            Swap.TakeBack();
+            Swap.AdoptMode();
+            Swap.Run([.. _place.In()]);
+        }
+        else
+        {
+            if (Directory.Exists(_dataDirectory))
+            {
+                Directory.Delete(_dataDirectory);
+            }
+
+            Directory.Move(Made, _dataDirectory);
+            Posix.SyncDirectory(Path.GetDirectoryName(_dataDirectory)!);
         }
 
-        Directory.Move(Made, _dataDirectory);
-        Posix.SyncDirectory(Path.GetDirectoryName(_dataDirectory)!);
         RemoveLeftovers();
     }
 
     /// <summary>Removes what an operation made and did not put in place, whichever it was.</summary>
     internal void RemoveLeftovers()
     {
+        if (IsHalfPlaced)
+        {
+            Swap.TakeBack();
+        }
+
         if (Directory.Exists(_work))
         {
             Directory.Delete(_work, recursive: true);
         }
     }
+
+    private CopySwap Swap => new(_place, _owner);
+
+    private bool IsHalfPlaced => _place.Stays && File.Exists(Mark) && Swap.IsCutShort;
 
     private string Mark => Path.Combine(_work, MarkFile);
 }

@@ -9,11 +9,12 @@ namespace PgCluster.Adapters.Postgres;
 /// a directory it had finished would take that for a crashed primary. Both are put back before it runs again.
 /// </summary>
 internal sealed class PgRewind(
-    string dataDirectory, string binDirectory, string configFile, UpstreamLink link, RejoinTools tools, OsAccount? owner, TimeProvider time)
+    string dataDirectory, string binDirectory, string configFile, RewindWork work, UpstreamLink link, RejoinTools tools, OsAccount? owner,
+    TimeProvider time)
 {
     private readonly string[] _configFile = configFile.Length > 0 ? ["--config-file=" + configFile] : [];
     private readonly string[] _serverArguments = PackagedServer.Arguments(PostgresBinaries.ReadMajor(dataDirectory), configFile);
-    private readonly RewindWork _work = new(dataDirectory);
+    private readonly RewindWork _work = work;
 
     private string SourceFile => Path.Combine(_work.Root, "source");
 
@@ -82,9 +83,8 @@ internal sealed class PgRewind(
     }
 
     /// <summary>The saved files that only this node has, the most valuable first; null unless pg_rewind may have changed the data directory.</summary>
-    internal static IReadOnlyList<string>? DiscardedFiles(string dataDirectory)
+    internal static IReadOnlyList<string>? DiscardedFiles(RewindWork work)
     {
-        var work = new RewindWork(dataDirectory);
         return work.Phase is not (RewindPhase.Rewinding or RewindPhase.Rewound) || !Directory.Exists(work.Wal) ? null
             : [.. (File.Exists(work.Discarded) ? File.ReadAllLines(work.Discarded) : Directory.GetFiles(work.Wal).Order(StringComparer.Ordinal).ToArray())
                 .Select(name => Path.Combine(work.Wal, Path.GetFileName(name))).Where(File.Exists)];
@@ -97,7 +97,7 @@ internal sealed class PgRewind(
         string? kept = null;
         if (keepCopy && Directory.Exists(_work.Wal))
         {
-            var name = $"{DataDirectoryProcesses.RealPath(dataDirectory)}.diverged-{time.GetUtcNow().ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture)}";
+            var name = _work.Sibling($"diverged-{time.GetUtcNow().ToString("yyyyMMdd'T'HHmmss'Z'", CultureInfo.InvariantCulture)}");
             kept = name;
             for (var i = 2; Directory.Exists(kept); i++)
             {
@@ -106,7 +106,7 @@ internal sealed class PgRewind(
 
             Directory.Move(_work.Wal, kept);
         }
-        else if (DiscardedFiles(dataDirectory) is { } files)
+        else if (DiscardedFiles(_work) is { } files)
         {
             kept = limited.Keep(files, move: true);
         }

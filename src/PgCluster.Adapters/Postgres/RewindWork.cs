@@ -3,16 +3,21 @@ using PgCluster.Adapters.Process;
 namespace PgCluster.Adapters.Postgres;
 
 /// <summary>
-/// What a rewind keeps beside the data directory until it has come to its end: how far it is, the node's own configuration, and the WAL it needs to be
+/// What a rewind keeps outside the data directory until it has come to its end: how far it is, the node's own configuration, and the WAL it needs to be
 /// repeated. It cannot be inside: pg_rewind removes from there whatever the source does not have.
 /// </summary>
 internal sealed class RewindWork
 {
+    private const string Name = "pgcluster-rewind";
+
+    private readonly string _prefix;
     private readonly string _phaseFile;
 
-    internal RewindWork(string dataDirectory)
+    /// <param name="home">See <see cref="OutsideFiles"/>.</param>
+    internal RewindWork(string dataDirectory, string home = "")
     {
-        Root = DataDirectoryProcesses.RealPath(dataDirectory) + ".pgcluster-rewind";
+        _prefix = new OutsideFiles(dataDirectory, home).PathOf(Name)[..^Name.Length];
+        Root = _prefix + Name;
         _phaseFile = Path.Combine(Root, "phase");
     }
 
@@ -42,6 +47,9 @@ internal sealed class RewindWork
             }
         }
     }
+
+    /// <summary>A path beside <see cref="Root"/>, to which its files can be renamed.</summary>
+    internal string Sibling(string name) => _prefix + name;
 
     internal void Create(OsAccount? owner)
     {

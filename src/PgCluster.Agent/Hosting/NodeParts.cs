@@ -42,8 +42,12 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         if (_options != options)
         {
             await ReleaseServerAsync().ConfigureAwait(false);
-            _server = new LocalPostgresServer(options, time, logs.CreateLogger<LocalPostgresServer>());
-            _guard = new ProcessGuard(GuardCommand.Line, self.DataDirectory, options.LogFile, time, logs.CreateLogger<ProcessGuard>());
+
+            // Not part of the comparison: the default depends on files that come and go.
+            var log = ServerLogFile.Of(config.Name, self);
+            _server = new LocalPostgresServer(options with { LogFile = log }, time, logs.CreateLogger<LocalPostgresServer>());
+            _guard = new ProcessGuard(
+                GuardCommand.Line, self.DataDirectory, log, time, logs.CreateLogger<ProcessGuard>(), config.Agent.HandoffDirectory);
             _options = options;
         }
 
@@ -117,7 +121,8 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         Port = self.Port,
         DataDirectory = self.DataDirectory,
         BinDirectory = config.Postgres.BinDirectory,
-        LogFile = self.LogFile.Length > 0 ? self.LogFile : PackagedServer.LogFile(self.DataDirectory),
+        ConfigFile = self.ConfigFile,
+        LogFile = self.LogFile,
         User = config.Postgres.User,
         Database = config.Postgres.Database,
         PassFile = config.Postgres.PasswordFile,

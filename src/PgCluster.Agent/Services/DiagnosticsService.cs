@@ -46,7 +46,7 @@ internal sealed class DiagnosticsService(ClusterConfig config, NodeConfig? node,
         if (request.OfPostgres)
         {
             var reader = new ServerLogReader(time.LocalTimeZone);
-            lines = reader.Read(Self.LogFile.Length > 0 ? Self.LogFile : PackagedServer.LogFile(Self.DataDirectory), Self.DataDirectory, since, until);
+            lines = reader.Read(ServerLogFile.InUse(config.Name, Self), Self.DataDirectory, since, until);
             answer.Notes.Add(reader.Notes);
         }
         else

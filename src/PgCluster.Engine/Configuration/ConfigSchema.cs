@@ -244,6 +244,8 @@ internal static class ConfigSchema
                 "Where pgsql-cluster-manager's service is served too, in plain text and to everybody who reaches it; empty for nowhere." },
             { "data_directory", OptionalPath, n => n.DataDirectory, (n, v) => n with { DataDirectory = v },
                 "PostgreSQL's data directory; its agent needs it, unless Pacemaker knows it." },
+            { "config_file", OptionalPath, n => n.ConfigFile, (n, v) => n with { ConfigFile = v },
+                "The server's postgresql.conf; empty for the one of its last start, of its data directory or of its Debian cluster." },
             { "log_file", OptionalPath, n => n.LogFile, (n, v) => n with { LogFile = v },
                 "File that takes the server's output when the agent starts it." },
             { "failure_domain", Text, n => n.FailureDomain, (n, v) => n with { FailureDomain = v },

@@ -32,7 +32,10 @@ internal sealed record NodeConfig
     /// <summary>PostgreSQL's data directory on the node; empty where no agent runs by this configuration, or where Pacemaker knows it.</summary>
     public string DataDirectory { get; init; } = "";
 
-    /// <summary>File that takes the server's output when the agent starts it; empty for one beside the data directory.</summary>
+    /// <summary>The server's postgresql.conf; empty when the agent is to find it.</summary>
+    public string ConfigFile { get; init; } = "";
+
+    /// <summary>File that takes the server's output when the agent starts it; empty for the default.</summary>
     public string LogFile { get; init; } = "";
 
     /// <summary>Rack, zone or site; nodes of one domain may fail together.</summary>

@@ -63,9 +63,9 @@ internal sealed class GuardLab : IAsyncDisposable
     public Task StartServerAsync() => _lab.Open(_options).StartAsync(Token);
 
     /// <summary>The agent's side of the guard; it runs when this returns.</summary>
-    public async Task<ProcessGuard> OpenAsync()
+    public async Task<ProcessGuard> OpenAsync(string runtimeDirectory = "")
     {
-        var guard = new ProcessGuard(Command, Data, Log, TimeProvider.System, NullLogger<ProcessGuard>.Instance);
+        var guard = new ProcessGuard(Command, Data, Log, TimeProvider.System, NullLogger<ProcessGuard>.Instance, runtimeDirectory);
         _guards.Add(guard);
 
         // A machine that has more to do may need longer than the product gives a guard to start.

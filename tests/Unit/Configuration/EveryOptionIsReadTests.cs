@@ -103,6 +103,7 @@ public sealed class EveryOptionIsReadTests
         ["nodes.http"] = ("\"[fe80::1]:8008\"", ""),
         ["nodes.pgcm"] = ("\"pg09:8080\"", ""),
         ["nodes.data_directory"] = ("\"/data\"", ""),
+        ["nodes.config_file"] = ("\"/etc/postgresql.conf\"", ""),
         ["nodes.log_file"] = ("\"/log\"", ""),
         ["nodes.failure_domain"] = ("\"rack 1\"", ""),
         ["nodes.weight"] = ("-5", ""),

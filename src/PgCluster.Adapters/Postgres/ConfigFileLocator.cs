@@ -1,0 +1,64 @@
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// Finds the postgresql.conf of a node without nodes.config_file: the one of the server's last start, else the one in the data
+/// directory, else the one of the Debian cluster with this data directory.
+/// </summary>
+/// <param name="root">The root of the file system.</param>
+internal sealed class ConfigFileLocator(string dataDirectory, string root = "/")
+{
+    private const string Name = "postgresql.conf";
+
+    private readonly string _data = DataDirectoryProcesses.RealPath(dataDirectory);
+
+    /// <summary>The data directory and its configuration file, a line each. A copy in another place must not use that file.</summary>
+    private string Note => Path.Combine(_data, "pgcluster.config_file");
+
+    /// <summary>The file; empty for the one in the data directory.</summary>
+    internal string Find() => OfLastStart() ?? Noted() ?? ByLayout();
+
+    /// <summary>
+    /// Records a file that only postmaster.opts names. A rewind and a base backup remove postmaster.opts, and a start with the
+    /// fallback configuration overwrites it.
+    /// </summary>
+    internal void Remember(OsAccount? owner)
+    {
+        var file = Find();
+        if (file == ByLayout())
+        {
+            DurableFile.Delete(Note);
+        }
+        else if (file != Noted())
+        {
+            DurableFile.Write(Note, $"{_data}\n{file}\n", UnixFileMode.UserRead | UnixFileMode.UserWrite, owner);
+        }
+    }
+
+    private string ByLayout() => File.Exists(Path.Combine(_data, Name)) ? "" : DebianCluster.Find(_data, root)?.ConfigFile ?? "";
+
+    private string? Noted() => SecretFile.ReadLinesOrNone(Note) is [var data, var file] && data == _data && File.Exists(file) ? file : null;
+
+    /// <summary>Null when the server has not run here, or its arguments do not name a file that still exists.</summary>
+    private string? OfLastStart()
+    {
+        // PROGRAM "-D" "/srv/pgdata" "-c" "config_file=/etc/postgresql/15/main/postgresql.conf"
+        var words = SecretFile.ReadLinesOrNone(Path.Combine(_data, "postmaster.opts")).FirstOrDefault()?.Split('"') ?? [];
+        var arguments = words.Where((_, i) => i % 2 == 1).ToList();
+        var directory = arguments.Select((word, i) => word == "-D" ? arguments.ElementAtOrDefault(i + 1) : After(word, "-D"))
+            .LastOrDefault(value => value is not null);
+        var named = arguments.Select(word => After(word, "config_file=") ?? After(word, "-cconfig_file=")
+            ?? After(word, "--config_file=") ?? After(word, "--config-file=")).LastOrDefault(value => value is not null);
+        var file = named ?? Path.Combine(directory ?? _data, Name);
+
+        // A directory that was copied with its postmaster.opts has the arguments of another server.
+        var isCopy = directory is not null && File.Exists(Path.Combine(directory, "PG_VERSION")) && !Posix.IsSameFile(directory, _data);
+        return arguments.Count == 0 || isCopy || !Path.IsPathRooted(file) || !File.Exists(file)
+            || Posix.IsSameFile(file, new FallbackConfiguration(_data, null).File) ? null
+            : Path.GetFileName(file) == Name && Posix.IsSameFile(Path.GetDirectoryName(file)!, _data) ? ""
+            : file;
+
+        static string? After(string word, string prefix) => word.StartsWith(prefix, StringComparison.Ordinal) ? word[prefix.Length..] : null;
+    }
+}

@@ -1,0 +1,44 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>A cluster that pg_createcluster has registered on Debian or Ubuntu.</summary>
+/// <param name="ConfigDirectory">/etc/postgresql/VERSION/NAME.</param>
+internal sealed partial record DebianCluster(string ConfigDirectory)
+{
+    internal string Version => Path.GetFileName(Path.GetDirectoryName(ConfigDirectory))!;
+
+    internal string Name => Path.GetFileName(ConfigDirectory);
+
+    internal string ConfigFile => Path.Combine(ConfigDirectory, "postgresql.conf");
+
+    internal string Unit => $"postgresql@{Version}-{Name}.service";
+
+    /// <summary>The value in start.conf: auto, manual or disabled. Debian's tools take a missing file for auto.</summary>
+    internal string StartMode => SecretFile.ReadLinesOrNone(Path.Combine(ConfigDirectory, "start.conf"))
+        .Select(line => line.Split('#')[0].Trim()).FirstOrDefault(line => line.Length > 0, "auto");
+
+    /// <summary>The cluster whose data_directory this is; null when there is none. The data directory need not exist.</summary>
+    /// <param name="root">The root of the file system.</param>
+    internal static DebianCluster? Find(string dataDirectory, string root = "/")
+    {
+        var data = DataDirectoryProcesses.RealPath(dataDirectory);
+        var major = PostgresBinaries.ReadMajor(dataDirectory)?.ToString(CultureInfo.InvariantCulture);
+        return Children(Path.Combine(root, "etc/postgresql")).SelectMany(Children).Select(directory => new DebianCluster(directory))
+            .Where(cluster => File.Exists(cluster.ConfigFile) && cluster.Owns(data))
+            .OrderBy(cluster => cluster.Version != major).FirstOrDefault();
+    }
+
+    private static IEnumerable<string> Children(string directory) => !Directory.Exists(directory) ? []
+        : Directory.GetDirectories(directory, "*", new EnumerationOptions()).Order(StringComparer.Ordinal);
+
+    /// <summary>A file that sets no data_directory belongs to the directory that has the cluster's version and name.</summary>
+    private bool Owns(string data) =>
+        SecretFile.ReadLinesOrNone(ConfigFile).Select(line => Setting().Match(line)).LastOrDefault(match => match.Success) is { } setting
+            ? DataDirectoryProcesses.RealPath(setting.Groups[1].Value.Replace("''", "'", StringComparison.Ordinal)) == data
+            : data.EndsWith($"/{Version}/{Name}", StringComparison.Ordinal);
+
+    [GeneratedRegex(@"^\s*data_directory\s*=?\s*'(/(?:[^'\0]|'')*)'", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex Setting();
+}

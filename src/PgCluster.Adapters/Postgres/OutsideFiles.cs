@@ -1,0 +1,42 @@
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// Names the files of a server that must not be inside its data directory, where pg_rewind would remove them. They are beside it, as
+/// DATADIR.NAME. Where the server's user cannot write there (/srv/pgdata, a mount point), they are in that user's home directory.
+/// </summary>
+/// <param name="home">Replaces the home directory; empty for the real one.</param>
+internal sealed class OutsideFiles(string dataDirectory, string home = "")
+{
+    private readonly string _data = DataDirectoryProcesses.RealPath(dataDirectory);
+
+    /// <summary>True when the server's user can create and rename entries in the parent of the data directory.</summary>
+    internal bool ParentIsWritable => Path.GetDirectoryName(_data) is { } parent && WriteAccess.IsGranted(parent, Owner);
+
+    /// <summary>False when neither the parent nor the home directory is writable.</summary>
+    internal bool HasRoom => ParentIsWritable || (Home is { Length: > 0 } directory && WriteAccess.IsGranted(directory, Owner));
+
+    private OsAccount? Owner => Directory.Exists(_data) ? OsAccount.ToActAs(_data) : null;
+
+    private string? Home => home.Length > 0 ? home
+        : Owner is { } owner ? owner.Home
+        : Environment.GetFolderPath(Environment.SpecialFolder.UserProfile);
+
+    /// <summary>One that exists is found at either place: an interrupted rewind must not be forgotten when permissions change.</summary>
+    internal string PathOf(string name)
+    {
+        var beside = $"{_data}.{name}";
+        if (Path.Exists(beside) || Home is not { Length: > 0 } directory)
+        {
+            return beside;
+        }
+
+        var inHome = Path.Combine(directory, $"{FileNameOf(_data)}.{name}");
+        return Path.Exists(inHome) || (!ParentIsWritable && HasRoom) ? inHome : beside;
+    }
+
+    /// <summary>srv-pgdata for /srv/pgdata. No two paths get the same name.</summary>
+    private static string FileNameOf(string path) => path.TrimStart('/')
+        .Replace("%", "%25", StringComparison.Ordinal).Replace("-", "%2d", StringComparison.Ordinal).Replace('/', '-');
+}

@@ -1,0 +1,26 @@
+using System.Runtime.InteropServices;
+
+namespace PgCluster.Adapters.Process;
+
+/// <summary>Asks the kernel whether a user may write to a path, so that access control lists and read-only mounts count.</summary>
+internal static partial class WriteAccess
+{
+    private const int WorkingDirectory = -100;
+    private const int Write = 2;
+    private const int EffectiveIds = 0x200;
+
+    /// <summary>True when the file or directory exists and is writable.</summary>
+    /// <param name="user">The user that root acts as; null for this process's own.</param>
+    internal static bool IsGranted(string path, OsAccount? user)
+    {
+        using var rights = FileRights.Of(user);
+        return OperatingSystem.IsLinux() ? Access(WorkingDirectory, path, Write, EffectiveIds) == 0 : Path.Exists(path);
+    }
+
+    /// <summary>True when the file is writable, or is missing and can be created.</summary>
+    internal static bool CanAppend(string file, OsAccount? user) =>
+        IsGranted(Path.Exists(file) ? file : Path.GetDirectoryName(Path.GetFullPath(file))!, user);
+
+    [LibraryImport("libc", EntryPoint = "faccessat", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int Access(int directory, string path, int mode, int flags);
+}

@@ -1,0 +1,61 @@
+using PgCluster.Adapters.Guard;
+using PgCluster.Tests.Integration.Fixtures;
+
+namespace PgCluster.Tests.Integration.Leadership;
+
+/// <summary>The guard's file in the runtime directory, and beside the data directory, where earlier versions have it.</summary>
+public sealed class GuardFileTests : IAsyncLifetime
+{
+    private static readonly TimeSpan Now = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan Never = TimeSpan.FromHours(1);
+
+    private GuardLab _lab = null!;
+
+    private string Runtime => Path.Combine(Path.GetDirectoryName(_lab.Data)!, "run");
+
+    public async ValueTask InitializeAsync()
+    {
+        _lab = await GuardLab.CreateAsync();
+        await _lab.StartServerAsync();
+    }
+
+    public ValueTask DisposeAsync() => _lab.DisposeAsync();
+
+    [Fact]
+    public async Task With_a_runtime_directory_nothing_is_written_beside_the_data_directory()
+    {
+        (await _lab.OpenAsync(Runtime)).Arm(Now);
+
+        await _lab.UntilDeadAsync();
+        Assert.False(File.Exists(GuardFile.PathOf(_lab.Data)));
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task After_an_upgrade_the_running_guard_gets_the_new_deadlines()
+    {
+        var before = await _lab.OpenAsync();
+        before.Arm(Never);
+
+        var after = await _lab.OpenAsync(Runtime);
+        Assert.True(after.IsArmed);
+        after.Disarm();
+        Assert.False(before.IsArmed);
+
+        after.Arm(Now);
+        await _lab.UntilDeadAsync();
+    }
+
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task After_a_downgrade_the_guard_that_was_left_behind_kills_nothing()
+    {
+        var left = await _lab.OpenAsync(Runtime);
+        (await _lab.OpenAsync()).Arm(Never);
+
+        left.Arm(Now);
+
+        await Poll.UntilAsync("its deadline is dealt with", () => !left.IsArmed);
+        Assert.Equal("1", await _lab.QueryAsync("SELECT 1"));
+    }
+}
