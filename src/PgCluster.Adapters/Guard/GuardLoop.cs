@@ -16,6 +16,9 @@ internal static class GuardLoop
     // Bounds how late a deadline is seen that was brought forward, and how soon the guard of a data directory that was removed ends.
     private static readonly TimeSpan LongestSleep = TimeSpan.FromMilliseconds(200);
 
+    // The disk may hang, and the watchdog is not released before the deadline is cleared.
+    private static readonly TimeSpan MarkBudget = TimeSpan.FromMilliseconds(100);
+
     /// <summary>Runs until its data directory is gone, or another guard has taken its place. It keeps its thread: the process has no other work.</summary>
     /// <param name="log">Where it says what it did.</param>
     /// <param name="time">The clock of its log, and of the wait for what it has killed.</param>
@@ -45,6 +48,13 @@ internal static class GuardLoop
                 }
 
                 await KillAsync(dataDirectory, log, time).ConfigureAwait(false);
+
+                // An agent of an earlier version would take the marked directory for a standby's.
+                if (path is not null && file.Deadline == deadline)
+                {
+                    await Task.WhenAny(new DataDirectory("", dataDirectory).TryMarkDeposedAsync(), Task.Delay(MarkBudget, time)).ConfigureAwait(false);
+                }
+
                 if (file.Deadline == deadline)
                 {
                     file.Deadline = 0;

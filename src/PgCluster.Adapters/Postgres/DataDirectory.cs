@@ -35,6 +35,33 @@ internal sealed class DataDirectory(string node, string path) : IDataDirectory
     public Task<string?> TryWriteAsync() =>
         Task.Factory.StartNew(() => TryWrite(Wal) ?? TryWrite(path), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
+    public Task<string?> TryMarkDeposedAsync()
+    {
+        var written = new TaskCompletionSource<string?>(TaskCreationOptions.RunContinuationsAsynchronously);
+        _ = Task.Factory.StartNew(Mark, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        return written.Task;
+
+        void Mark()
+        {
+            try
+            {
+                var mark = new DeposedMark(path);
+                var isNew = mark.SetIfPrimary();
+
+                // A failover does not wait for the flush.
+                written.SetResult(null);
+                if (isNew)
+                {
+                    mark.Sync();
+                }
+            }
+            catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+            {
+                written.TrySetResult(e.Message);
+            }
+        }
+    }
+
     private string? TryWrite(string directory)
     {
         try

@@ -320,7 +320,11 @@ internal sealed partial class LocalPostgresServer
         {
             SystemIdentifier = control.Control.SystemIdentifier.ToString(CultureInfo.InvariantCulture),
             Running = status.PostmasterPid != 0,
-            Role = status.Role,
+
+            // A former primary that another program has run in recovery may have WAL beyond its last checkpoint, like any standby.
+            Role = status is { Deposed: true, PostmasterPid: 0 } && control.Control.State == ControlState.ShutDownInRecovery
+                ? NodeRole.Standby
+                : status.Role,
             CleanShutdown = control.Control.IsClean,
             Checkpoint = control.Control.CheckpointLsn,
             CanBeRewound = control.CanBeRewound,

@@ -135,7 +135,7 @@ internal sealed partial class LocalPostgresServer
             var running = FindPostmaster();
 
             // The file stays as long as the server is a standby and goes with its promotion.
-            if (running is { } primary && !File.Exists(InData(StandbySignal)))
+            if (running is { } primary && !IsStandbyOnDisk())
             {
                 throw Unavailable(string.Create(
                     CultureInfo.InvariantCulture, $"runs as a primary (postmaster {primary.Pid}), so it cannot replicate from {upstream.Name}: stop it first"));
@@ -150,7 +150,7 @@ internal sealed partial class LocalPostgresServer
                     standby.Signal(UnixSignal.Hangup);
                 }
             }
-            else if (!File.Exists(InData(StandbySignal)))
+            else if (!IsStandbyOnDisk())
             {
                 RememberSlots();
                 DurableFile.Write(InData(StandbySignal), "", PrivateFile, Owner);

@@ -61,6 +61,18 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
             return await ProbeDownAsync(cancellationToken).ConfigureAwait(false);
         }
 
+        if (IsDeposed())
+        {
+            // It may answer as a standby, but its WAL has not been compared with the leader's.
+            return await ProbeDownAsync(cancellationToken).ConfigureAwait(false) with
+            {
+                State = NodeState.Starting,
+                PostmasterPid = postmaster.Pid,
+                ShuttingDown = PostmasterFile.Read(_options.DataDirectory) is { Status: "stopping" },
+                Evidence = string.Create(CultureInfo.InvariantCulture, $"postmaster {postmaster.Pid} runs, but this node is no longer the primary"),
+            };
+        }
+
         try
         {
             var json = await _sql.ScalarAsync(ProbeQuery.Sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
@@ -232,6 +244,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
                 State = control.IsClean || isFreshBackup ? NodeState.Stopped : NodeState.Crashed,
                 Data = DataDirectoryState.Cluster,
                 Role = RoleOnDisk(),
+                Deposed = IsDeposed(),
                 Restoring = IsRestoring(),
                 Timeline = RoleOnDisk() == NodeRole.Primary ? OwnWal.NewestTimeline(_options.DataDirectory, control.Timeline) : control.Timeline,
                 Lsn = control.CheckpointLsn,
@@ -291,9 +304,15 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
             : null;
 
     private NodeRole RoleOnDisk() =>
-        File.Exists(InData(StandbySignal)) || File.Exists(InData("recovery.signal")) ? NodeRole.Standby : NodeRole.Primary;
+        IsStandbyOnDisk() || File.Exists(InData("recovery.signal")) ? NodeRole.Standby : NodeRole.Primary;
 
-    private bool IsRestoring() => File.Exists(InData("recovery.signal")) && !File.Exists(InData(StandbySignal));
+    private DeposedMark Mark => new(_options.DataDirectory);
+
+    private bool IsStandbyOnDisk() => File.Exists(InData(StandbySignal)) && !Mark.IsSet;
+
+    private bool IsDeposed() => Mark.IsSet && !File.Exists(InData("recovery.signal"));
+
+    private bool IsRestoring() => File.Exists(InData("recovery.signal")) && !IsStandbyOnDisk();
 
     private ProcessIdentity? FindPostmaster() =>
         _child is { Identity.IsRunning: true } child
@@ -351,6 +370,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
 
         LetGoOfListeners();
         await ClearLeftoversAsync(cancellationToken).ConfigureAwait(false);
+        Mark.Remove();
         if (File.Exists(InData(StandbySignal)))
         {
             EditAutoConf_NeedsGate(StandbySettings.ClearRecoveryTargets);

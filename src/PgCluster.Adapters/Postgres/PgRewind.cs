@@ -15,6 +15,7 @@ internal sealed class PgRewind(
     private readonly string[] _configFile = configFile.Length > 0 ? ["--config-file=" + configFile] : [];
     private readonly string[] _serverArguments = PackagedServer.Arguments(PostgresBinaries.ReadMajor(dataDirectory), configFile);
     private readonly RewindWork _work = work;
+    private readonly DeposedMark _mark = new(dataDirectory);
 
     private string SourceFile => Path.Combine(_work.Root, "source");
 
@@ -22,7 +23,7 @@ internal sealed class PgRewind(
 
     private string SavedControl => Path.Combine(_work.Wal, "pg_control");
 
-    /// <summary>Rewinds. Afterwards the directory has the node's own files, and no signal file; <see cref="RewindWork"/> still stands.</summary>
+    /// <summary>Rewinds. Afterwards the directory has the node's own files, and a <see cref="DeposedMark"/>; <see cref="RewindWork"/> still stands.</summary>
     /// <returns>False when there was nothing to take back.</returns>
     internal async Task<bool> RunAsync(CancellationToken cancellationToken)
     {
@@ -53,7 +54,7 @@ internal sealed class PgRewind(
         }
 
         // Cut short, it is no standby that can be started: its agent has to bring it back anew. Not before the phase stands there, or it would look like a primary that was shut down.
-        DurableFile.Delete(Path.Combine(dataDirectory, "standby.signal"));
+        _mark.Set();
 
         if (_work.Phase == RewindPhase.Recovering)
         {
@@ -69,6 +70,9 @@ internal sealed class PgRewind(
         if (_work.Phase == RewindPhase.Rewinding)
         {
             await RewindAsync(cancellationToken).ConfigureAwait(false);
+
+            // pg_rewind removes it as one of its last steps.
+            _mark.Set();
             _work.Enter(RewindPhase.Rewound, owner);
         }
 
@@ -117,8 +121,10 @@ internal sealed class PgRewind(
 
     private async Task ShutDownCleanAsync(CancellationToken cancellationToken)
     {
-        var control = await ControlFile.ReadAsync(dataDirectory, () => binDirectory, time, cancellationToken).ConfigureAwait(false);
-        if (control.IsClean)
+        // A server that was shut down during crash recovery has no minimum recovery point: pg_rewind would miss its WAL after the checkpoint.
+        var (control, minRecovery, _, _, _, _) = await ControlData.ReadAsync(dataDirectory, binDirectory, owner, time, cancellationToken)
+            .ConfigureAwait(false);
+        if (control.State == ControlState.ShutDown || (control.IsClean && minRecovery != Lsn.Zero))
         {
             return;
         }
@@ -127,8 +133,16 @@ internal sealed class PgRewind(
         // all of that is taken back right after.
         DurableFile.Delete(Path.Combine(dataDirectory, "standby.signal"));
         DurableFile.Delete(Path.Combine(dataDirectory, "recovery.signal"));
-        await tools.RunAsync(
-            "postgres", ["--single", .. _serverArguments, "-D", dataDirectory, "template1"], new Dictionary<string, string?>(), cancellationToken).ConfigureAwait(false);
+        try
+        {
+            // Its lock file keeps other servers from starting meanwhile.
+            await tools.RunAsync(
+                "postgres", ["--single", .. _serverArguments, "-D", dataDirectory, "template1"], new Dictionary<string, string?>(), cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            _mark.Set();
+        }
     }
 
     private async Task SaveAsync(CancellationToken cancellationToken)

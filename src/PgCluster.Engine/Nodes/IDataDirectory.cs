@@ -10,4 +10,11 @@ internal interface IDataDirectory
     /// <summary>Writes, flushes and removes a small file in the data directory and in pg_wal. Does not end while a disk hangs.</summary>
     /// <returns>Why that failed; null when it succeeded.</returns>
     Task<string?> TryWriteAsync();
+
+    /// <summary>
+    /// Writes standby.signal into a primary's data directory, so that no other program can start it as a primary; see
+    /// <see cref="PostgresStatus.Deposed"/>. Does nothing for a standby. Does not end while a disk hangs.
+    /// </summary>
+    /// <returns>Why that failed; null when it succeeded.</returns>
+    Task<string?> TryMarkDeposedAsync();
 }

@@ -26,6 +26,7 @@ internal interface IPostgresServer : IReplicationSlots, IServerInspection, IWalA
 
     /// <summary>
     /// Starts the server as what its data directory says (standby.signal) and returns when it accepts connections. Success when it runs already.
+    /// A <see cref="PostgresStatus.Deposed"/> server starts as a primary: the caller has to hold the leader lease.
     /// </summary>
     Task StartAsync(CancellationToken cancellationToken);
 

@@ -66,6 +66,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         ArmReturnTimer(operation.Id, status.PostmasterPid, expiry);
 
         var shutdown = await _node.Server.StopAsync(mode, cancellationToken).ConfigureAwait(false);
+        await _node.MarkDeposedAsync().ConfigureAwait(false);
 
         // The leadership stays with this node until the target takes it over: nobody else is to be elected meanwhile.
         if (shutdown.Clean && !await _node.Lease.YieldAsync(operation.Id, cancellationToken).ConfigureAwait(false))

@@ -19,6 +19,7 @@ internal sealed class NodeContext : AgentContext
 
     private readonly HealthWatch _consensus;
     private readonly ClusterMembership _membership;
+    private readonly IDataDirectory _directory;
     private readonly WriteProbe _writes;
     private long _membersLogged;
     private ServerIntent _intent = new();
@@ -28,7 +29,7 @@ internal sealed class NodeContext : AgentContext
         HealthWatch consensus, ILeaderGuard guard, TimeProvider time, ILogger logger, string version, string machine)
         : base(self, membership.Config, server, store, time, logger, version, machine)
     {
-        (_membership, _consensus, Peers) = (membership, consensus, peers);
+        (_membership, _consensus, _directory, Peers) = (membership, consensus, directory, peers);
         _writes = new WriteProbe(directory, Config.Health.FailoverTimeout / 2, time);
         Records = new RecordAge(store);
         Guard = new NodeGuard(guard, logger);
@@ -84,6 +85,25 @@ internal sealed class NodeContext : AgentContext
 
     /// <summary>Makes one move, atomically: a lost lease stops the server without waiting for the gate.</summary>
     public void Intend(Func<ServerIntent, ServerIntent> move) => ImmutableInterlocked.Update(ref _intent, move);
+
+    /// <summary>Keeps other programs from starting the stopped server as a primary. A broken disk must not prevent a failover.</summary>
+    public async Task MarkDeposedAsync()
+    {
+        string? error;
+        try
+        {
+            error = await _directory.TryMarkDeposedAsync().WaitAsync(new LeaderTiming(Config.Leader.Ttl).StopBudget, Time).ConfigureAwait(false);
+        }
+        catch (TimeoutException)
+        {
+            error = "the disk does not answer";
+        }
+
+        if (error is not null)
+        {
+            NodeLog.NotMarkedDeposed(Logger, Self.DataDirectory, error);
+        }
+    }
 
     /// <summary>Lets clients wait for the leader after this term.</summary>
     public PromotionPause BeginPause(string term)

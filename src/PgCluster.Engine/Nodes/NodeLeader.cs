@@ -188,6 +188,7 @@ internal sealed class NodeLeader
         {
             if (term is null || _node.Lease.Term == term)
             {
+                await _node.MarkDeposedAsync().ConfigureAwait(false);
                 await _node.Lease.ReleaseAsync(why, CancellationToken.None).ConfigureAwait(false);
             }
         }
@@ -325,6 +326,7 @@ internal sealed class NodeLeader
     {
         // Backends outlive their postmaster for a moment, and may commit in it.
         await KillAsync().ConfigureAwait(false);
+        await _node.MarkDeposedAsync().ConfigureAwait(false);
         _node.LeaderlessSince = _node.Time.GetTimestamp();
         await _node.Lease.ReleaseAsync(why, cancellationToken).ConfigureAwait(false);
     }

@@ -118,4 +118,7 @@ internal static partial class NodeLog
 
     [LoggerMessage(2060, LogLevel.Warning, "/members/{Name} in etcd is left out: {Why}. Delete that key, and find out who wrote it")]
     internal static partial void MemberRefused(ILogger logger, string name, string why);
+
+    [LoggerMessage(2090, LogLevel.Warning, "Could not write standby.signal in {Directory}: {Error}. Do not start this server by hand")]
+    public static partial void NotMarkedDeposed(ILogger logger, string directory, string error);
 }

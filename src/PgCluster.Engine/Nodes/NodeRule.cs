@@ -62,6 +62,9 @@ internal enum NodeAction
     /// <summary>Stop it: it runs as a primary with less WAL than it had before.</summary>
     FenceOutdated,
 
+    /// <summary>Stop it: another program has started a deposed primary, which runs in recovery.</summary>
+    StopDeposed,
+
     /// <summary>Start a server that an operator has restored, under the leader lease.</summary>
     StartRestore,
 
@@ -170,9 +173,20 @@ internal static class NodeRule
         s.IsForeign ? NodeAction.LeaveAlone
         : !s.IsInitialized && !s.MayBegin ? NodeAction.Wait
         : s.Server.Restoring ? BeingRestored(s)
+        : s.Server is { Deposed: true, PostmasterPid: > 0 } ? NodeAction.StopDeposed
         : s.HoldsLease && (s.Server.State is NodeState.Starting or NodeState.Unknown || s.Server.Role == NodeRole.Standby) && SilentLeader(s) is { } action ? action
         : s.Server.Data == DataDirectoryState.Empty ? Empty(s)
         : OfThisCluster(s);
+
+    /// <summary>
+    /// True when a stopped primary needs standby.signal before <paramref name="action"/>. Where no node takes over automatically, an
+    /// operator may restart the primary by hand until another node leads.
+    /// </summary>
+    /// <param name="anotherMayTakeOver">See <see cref="LeaderLease.Enforced"/>.</param>
+    public static bool IsDeposed(NodeSituation s, NodeAction action, bool anotherMayTakeOver) =>
+        s is { IsInitialized: true, IsForeign: false, Server: { Role: NodeRole.Primary, PostmasterPid: 0, Data: DataDirectoryState.Cluster } }
+        && (s.AnotherOutranks || s.IsBeingFenced
+            || (anotherMayTakeOver && (action == NodeAction.ReleaseLeadership || (s.Leader is null && !s.HoldsLease))));
 
     private static NodeAction OfThisCluster(NodeSituation s) => s.Server switch
     {

@@ -42,6 +42,9 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     private bool _cleanedUp;
     private bool _hasLeaderLeft;
 
+    // standby.signal is written once for each stop: an operator who removes it, to run pg_rewind by hand, is not overruled.
+    private bool _isMarkedDeposed;
+
     // Looked, and done what followed from it, at least once.
     private volatile bool _hasActed;
     private Task _election = Task.CompletedTask;
@@ -206,6 +209,12 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 _node.Guard.Ensure(cancellationToken);
             }
 
+            if (!await MarkIfDeposedAsync(situation, action, cancellationToken).ConfigureAwait(false))
+            {
+                _node.Wake();
+                return false;
+            }
+
             await ActAsync(action, situation, cancellationToken).ConfigureAwait(false);
             _hasActed = true;
             return action != NodeAction.Wait;
@@ -225,6 +234,20 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
             return false;
         }
+    }
+
+    /// <summary>False when another program has started the server since the probe: it has to be stopped before the lease is released.</summary>
+    private async Task<bool> MarkIfDeposedAsync(NodeSituation situation, NodeAction action, CancellationToken cancellationToken)
+    {
+        _isMarkedDeposed = situation.Server.PostmasterPid == 0 && (_isMarkedDeposed || situation.Server.Deposed);
+        if (_isMarkedDeposed || !NodeRule.IsDeposed(situation, action, _node.Lease.Enforced))
+        {
+            return true;
+        }
+
+        _isMarkedDeposed = true;
+        await _node.MarkDeposedAsync().ConfigureAwait(false);
+        return (await _node.ProbeAsync(cancellationToken).ConfigureAwait(false)).PostmasterPid == 0;
     }
 
     /// <summary>Right after the leader has left, by the last probe and without a report: clients wait, and a vote probes anew. False when it takes a whole round to decide.</summary>
@@ -354,6 +377,9 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             case NodeAction.Fence:
                 NodeLog.Fencing(_node.Logger, situation.Leader?.Node ?? situation.LastLeader?.Node ?? situation.Decision!.Target);
                 await _leader.StepDownAsync("another node leads").ConfigureAwait(false);
+                break;
+            case NodeAction.StopDeposed:
+                await _leader.StepDownAsync("another program started PostgreSQL after this node had lost the leadership").ConfigureAwait(false);
                 break;
             case NodeAction.StepAside:
                 _fitness.SteppedAside();

@@ -46,6 +46,12 @@ internal sealed partial record PostgresStatus
     /// <summary>True while the data directory has recovery.signal and no standby.signal: an operator is restoring it.</summary>
     public bool Restoring { get; init; }
 
+    /// <summary>
+    /// True for a former primary whose standby.signal only keeps other programs from starting it as a primary. Its role stays
+    /// <see cref="NodeRole.Primary"/>, and its state is <see cref="NodeState.Starting"/> while it runs.
+    /// </summary>
+    public bool Deposed { get; init; }
+
     /// <summary>Replay position of a standby.</summary>
     public Lsn? ReplayLsn { get; init; }
 

@@ -57,6 +57,8 @@ public sealed class BackInTimeTests(ShortDeadlinesLab lab)
         var nodes = await RollPrimaryBackAsync("started");
         var history = await lab.Cluster.GetHistoryAsync(Token);
 
+        // The guard has outlived this power cut; on a real host nothing would have written the file.
+        File.Delete(Path.Combine(lab.DataOf(nodes[0]), "standby.signal"));
         await lab.StartByHandAsync(nodes[0]);
         await lab.PowerOnAsync(nodes[0]);
         await lab.UntilRecordedAsync(history, "step-down", "gone back in time");

@@ -1,4 +1,5 @@
 using PgCluster.Adapters.Guard;
+using PgCluster.Adapters.Postgres;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Leadership;
@@ -28,6 +29,7 @@ public sealed class GuardFileTests : IAsyncLifetime
 
         await _lab.UntilDeadAsync();
         Assert.False(File.Exists(GuardFile.PathOf(_lab.Data)));
+        await Poll.UntilAsync("no other program can start it as a primary", () => new DeposedMark(_lab.Data).IsSet);
     }
 
     [Fact]
