@@ -50,6 +50,10 @@ internal static partial class ConfigurationCheck
         }
     }
 
+    /// <summary>The messages of a server program that did not start, in one line and without a token that may be part of a password.</summary>
+    internal static string Summarize(string rejection) =>
+        NearToken().Replace(StartFailure.Find(rejection) ?? rejection.Trim(), "").ReplaceLineEndings(" ");
+
     private static async Task<string?> ReadAccessAsync(Func<string, Task<string?>> ask)
     {
         try
@@ -79,8 +83,7 @@ internal static partial class ConfigurationCheck
 
         if (errors.Count == 0 && rejection is not null)
         {
-            // The token may be a part of a password.
-            errors.Add(NearToken().Replace(StartFailure.Find(rejection) ?? rejection.Trim(), "").ReplaceLineEndings(" "));
+            errors.Add(Summarize(rejection));
         }
 
         return errors;

@@ -18,4 +18,10 @@ internal static class ListenAddresses
         // Its other addresses are the source's host's.
         return string.Join(", ", addresses.Where(a => a is "localhost" or "127.0.0.1" or "::1" && a != ownHost).Append(ownHost));
     }
+
+    /// <summary>True when the list has only loopback addresses, and <paramref name="host"/> is none of them. Names are not resolved.</summary>
+    internal static bool Excludes(string addresses, string host) => !IsLocalhost(host) && !host.StartsWith('/')
+        && addresses.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries).All(IsLocalhost);
+
+    private static bool IsLocalhost(string address) => address is "localhost" or "127.0.0.1" or "::1";
 }

@@ -27,6 +27,9 @@ internal sealed record LocalPostgresOptions
     /// <summary>What the server writes to standard error is appended here; beside the data directory, with .log added, when empty.</summary>
     public string LogFile { get; init; } = "";
 
+    /// <summary>The systemd unit that runs the agent; null outside of one.</summary>
+    public string? AgentUnit { get; init; }
+
     /// <summary>A superuser.</summary>
     public string User { get; init; } = "postgres";
 

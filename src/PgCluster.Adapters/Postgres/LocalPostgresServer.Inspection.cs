@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Npgsql;
+using PgCluster.Engine.Membership;
 using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Adapters.Postgres;
@@ -47,23 +48,52 @@ internal sealed partial class LocalPostgresServer
         var sql = new PostgresConnection(_options, _time, _logger);
         await using (sql.ConfigureAwait(false))
         {
+            var next = ReadNextStartAsync(cancellationToken);
             var (errors, unread) = await ConfigurationCheck.RunAsync(
                 text => sql.ScalarAsync(text, _options.ConnectTimeout, cancellationToken), () => TryStartAsync(cancellationToken)).ConfigureAwait(false);
             var connections = await TryUpstreamsAsync(upstreams, cancellationToken).ConfigureAwait(false);
-            return new(errors, unread, connections, [SpaceOf(_options.DataDirectory), SpaceOf(InData("pg_wal"))]);
+            var start = await next.ConfigureAwait(false);
+            return new(errors, unread, connections, [SpaceOf(_options.DataDirectory), SpaceOf(InData("pg_wal"))])
+            {
+                // An error in the files is reported once.
+                NextStart = errors.Count > 0 && start is { Obstacles.Count: > 0 }
+                    ? start with { Obstacles = [], Unread = "its configuration files have an error" }
+                    : start,
+            };
         }
     }
+
+    /// <summary>Null where another manager starts the server.</summary>
+    private async Task<NextStart?> ReadNextStartAsync(CancellationToken cancellationToken)
+    {
+        if (_options.UpstreamElsewhere)
+        {
+            return null;
+        }
+
+        var postmaster = FindPostmaster()?.Pid ?? 0;
+        var units = await new SystemdUnits(_options.DataDirectory, _options.AgentUnit, _time)
+            .ReadAsync(postmaster, ServiceUnit.OfAnother(CgroupsOf(postmaster), CgroupsOf(Environment.ProcessId)), cancellationToken)
+            .ConfigureAwait(false);
+        try
+        {
+            var start = await Trial().CompareAsync(sql => _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken), cancellationToken)
+                .ConfigureAwait(false);
+            return start with { Units = units };
+        }
+        catch (PgClusterException e)
+        {
+            // No program of this version is installed.
+            return new([e.Message], [], null, units);
+        }
+    }
+
+    private StartTrial Trial() => new(_options, FindBinDirectory(), FindConfigFile(), Owner, _time);
 
     /// <summary>With -C the server program reads its configuration as at a start, and exits. Returns its messages if it rejects the files.</summary>
     private async Task<string?> TryStartAsync(CancellationToken cancellationToken)
     {
-        var command = new ProgramCommand(Path.Combine(FindBinDirectory(), "postgres"), ["-D", _options.DataDirectory, .. ConfigArguments, "-C", "port"])
-        {
-            Account = Owner,
-            WorkingDirectory = "/",
-            Environment = new Dictionary<string, string?> { ["LC_ALL"] = "C" },
-        };
-        var result = await ProgramRunner.RunAsync(command, NodeInspection.StepTimeout, _time, cancellationToken).ConfigureAwait(false);
+        var result = await Trial().ReadAsync("port", cancellationToken).ConfigureAwait(false);
         return result.ExitCode switch
         {
             0 => null,

@@ -17,6 +17,7 @@ internal sealed partial class LocalPostgresServer
     private static readonly TimeSpan BetweenLooksAtDisks = TimeSpan.FromSeconds(10);
 
     private (ProcessIdentity Postmaster, long At, string? Text) _copyObstacle;
+    private volatile bool _hasConfigurationObstacle;
 
     public async Task<DetachedStandby> DetachFromUpstreamAsync(TimeSpan replayBudget, CancellationToken cancellationToken)
     {
@@ -84,6 +85,11 @@ internal sealed partial class LocalPostgresServer
             // Half a swap says nothing of where the node's files lie: the copy asks again when it has taken that back.
             node = Swap().IsCutShort ? node
                 : node with { CopyObstacle = CopyObstacle.Of(CopyPlace.Find(_options.DataDirectory, await link.ReadTablespacesAsync(cancellationToken).ConfigureAwait(false))) };
+            if (node is { HasData: false, CopyObstacle: null } && await NeedsOwnConfigurationAsync(link, cancellationToken).ConfigureAwait(false))
+            {
+                node = node with { CopyObstacle = await FindConfigurationObstacleAsync(cancellationToken).ConfigureAwait(false) };
+            }
+
             return new RejoinSituation(
                 node.NextWal < from.OldestWal ? node with { NextWal = await FindNextWalAsync(node, cancellationToken).ConfigureAwait(false) } : node, from);
         }).ConfigureAwait(false);
@@ -138,7 +144,8 @@ internal sealed partial class LocalPostgresServer
             var backup = new BaseBackup(_options.DataDirectory, Rewinding(), link, Tools(), Owner, _time);
 
             // A node that has no configuration of its own gets the upstream's, which says where the upstream listens.
-            var hasOwn = FindConfigFile().Length > 0 || (Directory.Exists(_options.DataDirectory) && NodeFiles.Find(_options.DataDirectory).Count > 0);
+            var hasOwn = (Directory.Exists(_options.DataDirectory) && NodeFiles.Find(_options.DataDirectory).Count > 0)
+                || await ReachAsync(upstream, () => NeedsOwnConfigurationAsync(link, cancellationToken)).ConfigureAwait(false);
             var listens = hasOwn ? null : await ReachAsync(upstream, () => link.ReadListenAddressesAsync(cancellationToken)).ConfigureAwait(false);
             var inForce = await ConnectionInForceAsync(cancellationToken).ConfigureAwait(false);
             var clone = await ReachAsync(upstream, () => backup.CopyAsync(cancellationToken)).ConfigureAwait(false);
@@ -194,6 +201,24 @@ internal sealed partial class LocalPostgresServer
         {
             _gate.Release();
         }
+    }
+
+    /// <summary>True when an empty data directory will not be started with a postgresql.conf that the base backup brings along.</summary>
+    private async Task<bool> NeedsOwnConfigurationAsync(UpstreamLink link, CancellationToken cancellationToken) =>
+        CopyPlace.OfData(_options.DataDirectory).IsEmpty
+        && (_options.ConfigFile.Length > 0 || !await link.HasConfigInDataAsync(cancellationToken).ConfigureAwait(false));
+
+    /// <summary>Why a base backup would be of no use with this host's configuration files; null when it would run and be reachable.</summary>
+    private async Task<string?> FindConfigurationObstacleAsync(CancellationToken cancellationToken)
+    {
+        const string Remedy = "copy the primary's configuration directory to this host";
+        var file = FindConfigFile();
+        var obstacle = _options.UpstreamElsewhere || Swap().IsCutShort ? null
+            : file.Length == 0 ? $"a base backup brings no postgresql.conf, and this host has none for {_options.DataDirectory}: {Remedy}"
+            : await Trial().FindObstacleOfNewAsync(cancellationToken).ConfigureAwait(false) is { } why ? $"in {file}, {why}: correct it, or {Remedy}"
+            : null;
+        _hasConfigurationObstacle = obstacle is not null;
+        return obstacle;
     }
 
     private async Task WriteDetachmentAsync(string autoConf, CancellationToken cancellationToken)

@@ -41,6 +41,7 @@ internal sealed partial class LocalPostgresServer
             survey = survey with
             {
                 Service = ServiceUnit.OfAnother(CgroupsOf(survey.Server.PostmasterPid), CgroupsOf(Environment.ProcessId)),
+                NextStart = await ReadNextStartAsync(cancellationToken).ConfigureAwait(false),
                 VersionNumber = root.GetProperty("version").GetInt32(),
                 StartedAt = root.GetProperty("started").GetDateTimeOffset(),
                 MissingRights = await AgentRights.ReadMissingAsync(_sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false),

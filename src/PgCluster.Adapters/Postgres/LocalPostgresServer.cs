@@ -30,6 +30,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     private readonly PostgresConnection _sql;
     private readonly UnreplayedWal _unreplayed;
     private readonly CollationWatch _collations;
+    private readonly ProgramWatch _program;
 
     // Held while files change or a process is made, never while waiting for PostgreSQL: a stop must not queue behind a start that hangs.
     private readonly SemaphoreSlim _gate = new(1, 1);
@@ -52,6 +53,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         _sql = new PostgresConnection(_options, time, logger, isGone: () => FindPostmaster() is null);
         _unreplayed = new UnreplayedWal(_options.DataDirectory);
         _collations = new CollationWatch(time);
+        _program = new ProgramWatch(time);
     }
 
     public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken)
@@ -95,6 +97,9 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
             return status with
             {
                 Restoring = IsRestoring(),
+                PendingSettings = _program.Read(postmaster.Pid, status.ServerVersion, Owner) is { } program
+                    ? [.. status.PendingSettings, program]
+                    : status.PendingSettings,
                 CopyObstacle = KnownCopyObstacle(postmaster),
                 OtherCollations = await _collations.ReadAsync(
                     postmaster.Pid, _options.DataDirectory, sql => _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken)).ConfigureAwait(false),
@@ -257,7 +262,19 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         }
         catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException)
         {
-            return LookAtDirectory(status with { Evidence = $"no postmaster runs; {e.Message}" });
+            status = LookAtDirectory(status with { Evidence = $"no postmaster runs; {e.Message}" });
+        }
+
+        try
+        {
+            // Checked again, because an operator who has corrected the files adds the node again at once.
+            return status.Data == DataDirectoryState.Empty && _hasConfigurationObstacle
+                ? status with { CopyObstacle = await FindConfigurationObstacleAsync(cancellationToken).ConfigureAwait(false) }
+                : status;
+        }
+        catch (PgClusterException)
+        {
+            return status;
         }
     }
 

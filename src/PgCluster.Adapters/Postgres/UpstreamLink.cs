@@ -98,6 +98,17 @@ internal sealed class UpstreamLink
         }
     }
 
+    /// <summary>True when its data directory has a postgresql.conf, which a base backup brings along.</summary>
+    internal async Task<bool> HasConfigInDataAsync(CancellationToken cancellationToken)
+    {
+        const string Sql = "SELECT (pg_stat_file('postgresql.conf', true)).size IS NOT NULL";
+        var connection = await OpenAsync(cancellationToken).ConfigureAwait(false);
+        await using (connection.ConfigureAwait(false))
+        {
+            return await PostgresConnection.ScalarAsync(connection, Sql, cancellationToken).ConfigureAwait(false) == "True";
+        }
+    }
+
     /// <summary>Bytes of its databases on disk, as the superuser sees them: what a base backup would bring over, without WAL.</summary>
     internal async Task<long> ReadSizeAsync(CancellationToken cancellationToken)
     {

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Guard;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Agent.Commands;
+using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Services;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Leadership;
@@ -123,6 +124,7 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         BinDirectory = config.Postgres.BinDirectory,
         ConfigFile = self.ConfigFile,
         LogFile = self.LogFile,
+        AgentUnit = ServiceManager.Unit,
         User = config.Postgres.User,
         Database = config.Postgres.Database,
         PassFile = config.Postgres.PasswordFile,

@@ -15,7 +15,10 @@ internal static class InspectionChecks
 
     /// <summary>The checks of Test-PgCluster.</summary>
     public static IEnumerable<PreflightCheck> Run(ClusterView view) =>
-        [.. Configuration(view.Nodes), .. Connections(view, view.Nodes, null), .. DiskSpace(view.Nodes)];
+    [
+        .. Judge(Files, view.Nodes, ConfigurationOf, FilesPassed), .. Connections(view, view.Nodes, null), .. DiskSpace(view.Nodes),
+        .. NextStarts(view), .. view.Nodes.SelectMany(n => ReplacedProgram(view, n)),
+    ];
 
     /// <summary>The checks of a planned failover: the old primary has to start, and every other node has to reload and follow the target.</summary>
     /// <param name="target">The node to promote; null when there is none.</param>
@@ -26,7 +29,26 @@ internal static class InspectionChecks
 
     /// <summary>Whether these servers can reload their configuration and start again.</summary>
     public static IEnumerable<PreflightCheck> Configuration(IEnumerable<NodeObservation> nodes) =>
-        Judge(Files, nodes, ConfigurationOf, names => $"the configuration files of {names} have no errors");
+    [
+        .. Judge(Files, nodes, ConfigurationOf, FilesPassed),
+        .. nodes.Where(n => n.AcceptsConnections).SelectMany(n => NextStartChecks.Obstacles(n.Name, n.Inspection?.NextStart)),
+    ];
+
+    private static string FilesPassed(string names) => $"the configuration files of {names} have no errors";
+
+    /// <summary>Pacemaker starts the servers itself.</summary>
+    private static IEnumerable<PreflightCheck> NextStarts(ClusterView view)
+    {
+        (string, NextStart?)[] nodes =
+            [.. view.Nodes.Where(n => n.AcceptsConnections && view.Manager == ClusterManager.Native).Select(n => (n.Name, n.Inspection?.NextStart))];
+        return [.. NextStartChecks.Run(nodes, CheckStatus.Failed), .. NextStartChecks.Keepers(nodes)];
+    }
+
+    private static IEnumerable<PreflightCheck> ReplacedProgram(ClusterView view, NodeObservation node) => (node.Postgres?.PendingSettings ?? [])
+        .Where(setting => setting.Name == PendingSetting.Program)
+        .Select(program => new PreflightCheck("PendingRestart", CheckStatus.Warning,
+            $"{node.Name} still runs PostgreSQL {program.Value}, whose program was replaced on disk by {program.NewValue ?? "an unknown version"}",
+            view.Manager == ClusterManager.Native ? "Restart-PgClusterNode -PendingRestart" : "restart the server through its cluster manager"));
 
     private static List<PreflightCheck> Connections(ClusterView view, IEnumerable<NodeObservation> nodes, string? target)
     {

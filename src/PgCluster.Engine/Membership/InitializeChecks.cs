@@ -1,4 +1,6 @@
 using System.Globalization;
+using PgCluster.Engine.Health;
+using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Engine.Membership;
 
@@ -38,14 +40,16 @@ internal static class InitializeChecks
             : new("AgentVersions", CheckStatus.Warning, string.Join("; ", versions.Select(v => $"{string.Join(", ", v)}: {v.Key}")), "bring all agents to one version");
     }
 
+    /// <summary>Units that are still armed only warn: they may be disarmed after the adoption, and Test-PgCluster fails until then.</summary>
     public static IEnumerable<PreflightCheck> Services(InitializeFacts facts)
     {
-        var kept = facts.Nodes.Where(n => n.Survey?.Service is not null).ToArray();
-        yield return kept.Length == 0
-            ? new("ServiceLetsGo", CheckStatus.Passed, "no service of systemd keeps these servers")
-            : new("ServiceLetsGo", CheckStatus.Warning,
-                $"systemd keeps {string.Join(", ", kept.Select(n => $"the server of {n.Name} in {n.Survey!.Service}"))}: when an agent has restarted its server, the service's ExecStop stops it again",
-                "give that service a drop-in with an empty ExecStop= and Restart=no, and say systemctl daemon-reload; with that in place there is nothing to do");
+        (string, NextStart?)[] running = [.. facts.Nodes.Where(n => n.Survey is { VersionNumber: > 0 }).Select(n => (n.Name, n.Survey!.NextStart))];
+
+        // An agent of an earlier version knows only the unit's name.
+        var keepers = facts.Nodes.Where(n => n.Survey is { Service: not null, NextStart.Units: null } or { Service: not null, NextStart: null })
+            .Select(n => NextStartChecks.KeptBy(n.Name, n.Survey!.Service!)).Concat(NextStartChecks.Keepers(running))
+            .DefaultIfEmpty(new(NextStartChecks.LetsGo, CheckStatus.Passed, "no systemd service has started these servers"));
+        return [.. NextStartChecks.Run(running, CheckStatus.Warning), .. keepers];
     }
 
     public static IEnumerable<PreflightCheck> OtherManagers(InitializeFacts facts)

@@ -32,6 +32,9 @@ internal sealed record NodeSurvey
     /// <summary>The systemd unit that keeps the server, where that is not the agent's own; null when there is none.</summary>
     public string? Service { get; init; }
 
+    /// <summary>Null when the server does not run, or an agent of an earlier version answers.</summary>
+    public NextStart? NextStart { get; init; }
+
     /// <summary>Sessions of other managers in this server, by application_name.</summary>
     public IReadOnlyList<string>? ManagerSessions { get; init; }
 

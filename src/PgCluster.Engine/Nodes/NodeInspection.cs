@@ -13,6 +13,9 @@ internal sealed record NodeInspection(
 {
     /// <summary>The longest time that one connection attempt, or the check of the configuration files, may take.</summary>
     public static readonly TimeSpan StepTimeout = TimeSpan.FromSeconds(10);
+
+    /// <summary>Null when an agent of an earlier version answers.</summary>
+    public NextStart? NextStart { get; init; }
 }
 
 /// <summary>An attempt to connect as the server's WAL receiver would.</summary>

@@ -100,7 +100,7 @@ internal sealed partial record PostgresStatus
     /// <summary>max_slot_wal_keep_size in MiB; -1 when slots may keep WAL until the disk is full, null when unknown.</summary>
     public int? SlotWalKeepMegabytes { get; init; }
 
-    /// <summary>Settings that were changed and wait for a restart (pg_settings.pending_restart).</summary>
+    /// <summary>Settings that were changed and wait for a restart (pg_settings.pending_restart), and a replaced program.</summary>
     public IReadOnlyList<PendingSetting> PendingSettings { get; init; } = [];
 
     /// <summary>
@@ -142,4 +142,8 @@ internal sealed record ReplicationPeer(string Name, string State, SyncState Sync
 /// <param name="Name">The setting.</param>
 /// <param name="Value">Its value now.</param>
 /// <param name="NewValue">Its value after the restart, as it is written in the configuration; null when the server did not say.</param>
-internal sealed record PendingSetting(string Name, string Value, string? NewValue);
+internal sealed record PendingSetting(string Name, string Value, string? NewValue)
+{
+    /// <summary>The name under which a server program that was replaced on disk is listed; the values are versions.</summary>
+    public const string Program = "server program";
+}

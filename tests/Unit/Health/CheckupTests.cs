@@ -46,7 +46,7 @@ public sealed class CheckupTests
                 "StoreQuorum", "AgentAnswers", "OnePrimary", "PublishedPrimary", "OneLeader", "LeaderGuarded", "StandbyStreams", "SlotRetention",
                 "CommitDurability", "DataLossBound", "Consensus", "Clock", "NotSuspended",
                 "AutomaticFailover", "Successor", "RecoveryTarget", "CanBeRewound", "CanBeCopied", "RetrieveRetry",
-                "ConfigurationFiles", "ReplicationConnection", "DiskSpace",
+                "ConfigurationFiles", "ReplicationConnection", "DiskSpace", "ServerCanStart",
                 "PoolerFollows", "QueryWaitTimeout", "QueryTimeout", "TransactionTimeout", "PoolMode", "ServerLoginRetry", "TcpUserTimeout", "PoolSize",
             ],
             checks.Select(c => c.Name));
@@ -188,7 +188,7 @@ public sealed class CheckupTests
     private static NodeObservation Observed(string name, NodeRole role, int timeline, NodeState state = NodeState.Running) => new(
         new ClusterNode { Cluster = "c", Name = name, Host = name, Port = 5432, Role = role, State = state, Timeline = timeline, Evidence = "seen" },
         new PostgresStatus { State = state, Role = role, Timeline = timeline, DurabilityGaps = [], SynchronousStandbyNames = "ANY 1 (pg01, pg02)" })
-    { Inspection = new([], null, [], []) };
+    { Inspection = new([], null, [], []) { NextStart = new([], [], null, null) } };
 
     private static NodeConfig Node(string name) => new() { Name = name, Host = name, Agent = new HostPort(name, 1), Http = new HostPort(name, 2) };
 }

@@ -10,7 +10,11 @@ namespace PgCluster.Tests.Unit.Health;
 
 public sealed class InspectionChecksTests
 {
-    private static readonly NodeInspection Clean = new([], null, [new("pg02", true, null)], [new("/data", 1000, 50)]);
+    private static readonly NodeInspection Clean = new([], null, [new("pg02", true, null)], [new("/data", 1000, 50)])
+    {
+        NextStart = new([], [], null, null),
+    };
+
     private static readonly NodeInspection Misspelt = Clean with { ConfigurationErrors = ["postgresql.conf:3: syntax error"] };
 
     [Fact]
@@ -23,7 +27,10 @@ public sealed class InspectionChecksTests
         Assert.Equal("Warning ReplicationConnection", Problems(Clean with { Connections = [new("pg02", false, "no psql")] }));
         Assert.Equal("Warning DiskSpace", Problems(Clean with { FileSystems = [new("/data", 1000, 500), new("/wal", 2000, 99)] }));
         Assert.Equal("Warning DiskSpace", Problems(Clean with { FileSystems = [new("/data", 0, 0)] }));
-        Assert.Equal("Warning ConfigurationFiles, Warning ReplicationConnection, Warning DiskSpace", Problems(null));
+        Assert.Equal("Failed ServerCanStart", Problems(Clean with { NextStart = new(["no such file"], [], null, null) }));
+        Assert.Equal("Warning ServerCanStart", Problems(Clean with { NextStart = new([], ["another hba_file"], null, null) }));
+        Assert.Equal("Warning ServerCanStart", Problems(Clean with { NextStart = null }));
+        Assert.Equal("Warning ConfigurationFiles, Warning ReplicationConnection, Warning DiskSpace, Warning ServerCanStart", Problems(null));
 
         static string Problems(NodeInspection? inspection) => string.Join(", ", InspectionChecks.Run(With(inspection))
             .Where(c => c.Status != CheckStatus.Passed).Select(c => $"{c.Status} {c.Name}"));
@@ -48,6 +55,24 @@ public sealed class InspectionChecksTests
     {
         var (plan, _) = RestartChecks.Assess(With(Misspelt), new RestartRequest { Nodes = [node] }, new FailoverConfig());
         Assert.Equal(expected, plan.Checks.Single(c => c.Name == "ConfigurationFiles").Status);
+    }
+
+    [Fact]
+    public void A_server_that_could_not_be_started_is_not_restarted()
+    {
+        var view = With(Clean with { NextStart = new(["no such file"], [], null, null) });
+        var (plan, _) = RestartChecks.Assess(view, new RestartRequest { Nodes = ["pg03"] }, new FailoverConfig());
+        Assert.Equal("ServerCanStart", Assert.Single(plan.Checks, c => c.Status == CheckStatus.Failed).Name);
+    }
+
+    [Fact]
+    public void A_replaced_program_is_a_warning_that_names_both_versions()
+    {
+        var view = SampleView.Sound();
+        var updated = view.Nodes[0] with { Postgres = view.Nodes[0].Postgres! with { PendingSettings = [new(PendingSetting.Program, "15.1", "15.2")] } };
+        var check = Assert.Single(InspectionChecks.Run(view with { Nodes = [updated] }), c => c.Status != CheckStatus.Passed);
+        Assert.Equal(("PendingRestart", CheckStatus.Warning), (check.Name, check.Status));
+        Assert.Matches(@"15\.1.*15\.2", check.Evidence);
     }
 
     [Fact]

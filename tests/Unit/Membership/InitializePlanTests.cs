@@ -73,6 +73,9 @@ public sealed class InitializePlanTests
         { "ReplicationAccess", CheckStatus.Failed, Facts(Primary(), Standby() with { Links = [new SurveyedLink("pg01", null, "28P01 wrong password")] }) },
         { "NoCascade", CheckStatus.Warning, Facts(Primary(), With(Standby(), s => s with { UpstreamAddress = "10.0.0.9:5432" })) },
         { "ServiceLetsGo", CheckStatus.Warning, Facts(Primary() with { Service = "postgresql@16-main.service" }, Standby()) },
+        { "ServerCanStart", CheckStatus.Failed, Facts(Primary(), Standby() with { NextStart = new(["no such file"], [], null, null) }) },
+        { "ServerCanStart", CheckStatus.Warning, Facts(Primary(), Standby() with { NextStart = null }) },
+        { "AgentStartsAtBoot", CheckStatus.Warning, Facts(Primary(), Standby() with { NextStart = new([], [], null, new HostUnits()) }) },
         { "NoOtherManager", CheckStatus.Failed, Facts(Primary() with { ManagerSessions = ["Patroni heartbeat"] }, Standby()) },
         { "NoOtherManager", CheckStatus.Warning, Facts(Primary() with { ManagerPrograms = ["repmgrd"] }, Standby()) },
     };
@@ -147,6 +150,7 @@ public sealed class InitializePlanTests
     {
         Server = new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1, SystemIdentifier = "7001", Data = DataDirectoryState.Cluster },
         VersionNumber = 150003,
+        NextStart = new([], [], null, null),
         StartedAt = DateTimeOffset.UnixEpoch,
         CanBeRewound = true,
         MaxWalSenders = 10,

@@ -62,7 +62,7 @@ internal static class SampleView
                 SynchronousStandbyNames = role == NodeRole.Primary ? "ANY 1 (pg02, pg03)" : "",
                 Standbys = role == NodeRole.Primary ? [Peer("pg02", lsn), Peer("pg03", lsn)] : [],
             })
-        { Inspection = new([], null, [], []) };
+        { Inspection = new([], null, [], []) { NextStart = new([], [], null, null) } };
     }
 
     private static ReplicationPeer Peer(string name, Lsn lsn) => new(name, "streaming", SyncState.Quorum, lsn, lsn, lsn);
