@@ -63,6 +63,11 @@ internal sealed partial class CallEndings(ILogger<CallEndings> logger, Cancellat
             LogFailed(context.Method, caller, status.StatusCode, status.Status.Detail);
             throw status;
         }
+        catch (Exception e)
+        {
+            LogUnexpected(e, context.Method, Caller(context));
+            throw;
+        }
     }
 
     /// <summary>The status for what a handler threw; null for what is nobody's business but the log's.</summary>
@@ -79,6 +84,9 @@ internal sealed partial class CallEndings(ILogger<CallEndings> logger, Cancellat
 
     [LoggerMessage(EventId = 7103, EventName = "grpc.call.failed", Level = LogLevel.Information, Message = "{Method} from {Peer}: {Status}: {Detail}")]
     private partial void LogFailed(string method, string peer, StatusCode status, string detail);
+
+    [LoggerMessage(EventId = 7110, EventName = "grpc.handler.error", Level = LogLevel.Error, Message = "Unexpected error in {Method} from {Peer}")]
+    private partial void LogUnexpected(Exception exception, string method, string peer);
 
     [LoggerMessage(EventId = 7104, EventName = "grpc.handler.fault", Level = LogLevel.Error, Message = "{Method} from {Peer}: the handler failed while its call was cut off")]
     private partial void LogDefect(Exception exception, string method, string peer);

@@ -29,6 +29,9 @@ internal static class Daemon
     private static void ConfigureLogs(ILoggingBuilder logging)
     {
         logging.SetMinimumLevel(LogLevel.Information).AddFilter("Microsoft.AspNetCore", LogLevel.Warning).AddFilter("Microsoft.Hosting", LogLevel.Warning).AddFilter("Grpc", LogLevel.Warning);
+
+        // The library logs an error when a caller disconnects in the middle of its request. CallEndings logs the handlers' own errors.
+        logging.AddFilter("Grpc.AspNetCore.Server.ServerCallHandler", LogLevel.None);
         var format = LogFormats.Choose(Environment.GetEnvironmentVariable(LogFormats.Variable), Console.IsErrorRedirected);
         if (Journal.IsStandardError)
         {

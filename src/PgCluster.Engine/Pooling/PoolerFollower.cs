@@ -226,7 +226,8 @@ internal sealed class PoolerFollower(
         if (_logged != (level, target, error))
         {
             _logged = (level, target, error);
-            PoolingLog.FollowFailed(logger, level, pooler, target.ToString(), wanted.Revision, options.RetryInterval, error);
+            var address = target.ToString();
+            PoolingLog.FollowFailed(logger, level, pooler, address, wanted.Revision, options.RetryInterval, error);
         }
 
         return false;

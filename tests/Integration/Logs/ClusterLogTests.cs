@@ -24,7 +24,7 @@ public sealed class ClusterLogTests(ServerTlsLab lab) : IClassFixture<ServerTlsL
         // Longer than the slowest periodic work: the rehearsal of a pause, every 20 s.
         await Task.Delay(TimeSpan.FromSeconds(25), Token);
 
-        Assert.Empty(before.SelectMany(log => File.ReadLines(log.Key).Skip(log.Value)));
+        AssertNone(before.SelectMany(log => File.ReadLines(log.Key).Skip(log.Value)));
     }
 
     [Fact]
@@ -41,7 +41,7 @@ public sealed class ClusterLogTests(ServerTlsLab lab) : IClassFixture<ServerTlsL
         await lab.StartAgainAsync("proxy-pg03");
         await lab.WaitUntilSoundAsync();
 
-        Assert.Empty(DaemonLogs.SelectMany(File.ReadLines).Where(line => line.Contains("\"LogLevel\":\"Error\"", StringComparison.Ordinal)));
+        AssertNone(DaemonLogs.SelectMany(File.ReadLines).Where(line => line.Contains("\"LogLevel\":\"Error\"", StringComparison.Ordinal)));
     }
 
     [Theory]
@@ -60,5 +60,12 @@ public sealed class ClusterLogTests(ServerTlsLab lab) : IClassFixture<ServerTlsL
 
         var buffer = new byte[1024];
         await Poll.UntilAsync(status, () => manager.Available > 0 && Encoding.UTF8.GetString(buffer, 0, manager.Receive(buffer)) == status);
+    }
+
+    // Assert.Empty would shorten the lines.
+    private static void AssertNone(IEnumerable<string> lines)
+    {
+        var text = string.Join('\n', lines);
+        Assert.True(text.Length == 0, text);
     }
 }

@@ -57,8 +57,17 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         await SetAsync(bouncer, "tcp_user_timeout = 1500");
 
         Assert.Equal(
-            new PoolerSettings { QueryWaitTimeoutSeconds = 120, QueryTimeoutSeconds = 7.5, ServerLoginRetrySeconds = 0, TcpUserTimeoutMilliseconds = 1500 },
-            (await console.LookAsync(Token)).Counts.Settings! with { TransactionTimeoutSeconds = null });
+            new PoolerSettings
+            {
+                QueryWaitTimeoutSeconds = 120,
+                QueryTimeoutSeconds = 7.5,
+                ServerLoginRetrySeconds = 0,
+                TcpUserTimeoutMilliseconds = 1500,
+                TcpKeepIdleSeconds = 0,
+                MaxClientConnections = 200,
+                ClientTlsMode = "disable",
+            },
+            (await console.LookAsync(Token)).Counts.Settings! with { TransactionTimeoutSeconds = null, MaxPreparedStatements = null });
     }
 
     [Fact]
