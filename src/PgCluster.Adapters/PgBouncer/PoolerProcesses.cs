@@ -35,9 +35,12 @@ internal static class PoolerProcesses
     /// <summary>The innermost unit, when it is a service; empty when it is something else, or there is none.</summary>
     internal static string UnitOf(string controlGroups)
     {
-        var own = controlGroups.Split('\n').FirstOrDefault(line => line.StartsWith("0::", StringComparison.Ordinal) || line.Contains(":name=systemd:", StringComparison.Ordinal));
-        return own?.Split('/').LastOrDefault(part => part.EndsWith(".service", StringComparison.Ordinal) || part.EndsWith(".scope", StringComparison.Ordinal)) is { } unit
-            && unit.EndsWith(".service", StringComparison.Ordinal) ? unit : "";
+        // In a container, one of the two hierarchies may be the host's, and name no unit.
+        var unit = controlGroups.Split('\n')
+            .Where(line => line.StartsWith("0::", StringComparison.Ordinal) || line.Contains(":name=systemd:", StringComparison.Ordinal))
+            .SelectMany(line => line.Split('/'))
+            .LastOrDefault(part => part.EndsWith(".service", StringComparison.Ordinal) || part.EndsWith(".scope", StringComparison.Ordinal));
+        return unit?.EndsWith(".service", StringComparison.Ordinal) == true ? unit : "";
     }
 
     /// <summary>The soft or the hard limit of open files; 0 when it is not there.</summary>

@@ -27,7 +27,7 @@ internal static class NextStartChecks
 
     /// <summary>Whether the service that started a server leaves the next one alone; nothing for hosts without units.</summary>
     public static IEnumerable<PreflightCheck> Keepers(IReadOnlyList<(string Name, NextStart? Start)> nodes) =>
-        Judge(LetsGo, Hosts(nodes), KeeperOf, names => $"no systemd service stops or restarts a server that the agent starts on {names}");
+        Judge(LetsGo, Hosts(nodes), KeeperOf, names => $"no other systemd service stops or restarts the server on {names}");
 
     /// <summary>Only what is known to keep the server down: for an operation that is about to stop it.</summary>
     public static IEnumerable<PreflightCheck> Obstacles(string node, NextStart? start) => (start?.Obstacles ?? []).Select(obstacle =>
@@ -93,8 +93,19 @@ internal static class NextStartChecks
         }
     }
 
-    private static PreflightCheck[] KeeperOf(string node, HostUnits units) =>
-        units.Unread is not null ? [Unknown(LetsGo, node, units)] : units.Keeper is { ActsOnExit: true } keeper ? [KeptBy(node, keeper.Name)] : [];
+    private static PreflightCheck[] KeeperOf(string node, HostUnits units) => units switch
+    {
+        { Unread: not null } => [Unknown(LetsGo, node, units)],
+        { Keeper: { ActsOnExit: true } keeper } => [KeptBy(node, keeper.Name)],
+
+        // The package stops its units even when they are masked.
+        { Keeper: { } keeper } when keeper.Name == units.Debian?.Name =>
+        [
+            new(LetsGo, CheckStatus.Warning, $"the server of {node} still runs in {keeper.Name}, so a package upgrade would stop it",
+                $"{Setup(node)}, or Restart-PgClusterNode {node}"),
+        ],
+        _ => [],
+    };
 
     private static PreflightCheck Unknown(string check, string node, HostUnits units) =>
         new(check, CheckStatus.Warning, $"systemd on {node} could not be asked: {units.Unread}", "systemctl show has to work for the agent's user");

@@ -47,9 +47,11 @@ internal static class InitializeChecks
 
         // An agent of an earlier version knows only the unit's name.
         var keepers = facts.Nodes.Where(n => n.Survey is { Service: not null, NextStart.Units: null } or { Service: not null, NextStart: null })
-            .Select(n => NextStartChecks.KeptBy(n.Name, n.Survey!.Service!)).Concat(NextStartChecks.Keepers(running))
-            .DefaultIfEmpty(new(NextStartChecks.LetsGo, CheckStatus.Passed, "no systemd service has started these servers"));
-        return [.. NextStartChecks.Run(running, CheckStatus.Warning), .. keepers];
+            .Select(n => NextStartChecks.KeptBy(n.Name, n.Survey!.Service!)).Concat(NextStartChecks.Keepers(running));
+        var none = new PreflightCheck(NextStartChecks.LetsGo, CheckStatus.Passed, "no systemd service has started these servers");
+
+        // AgentAnswers reports the nodes of which nothing is known.
+        return [.. NextStartChecks.Run(running, CheckStatus.Warning), .. facts.Nodes.All(n => n.Survey is not null) ? keepers.DefaultIfEmpty(none) : keepers];
     }
 
     public static IEnumerable<PreflightCheck> OtherManagers(InitializeFacts facts)

@@ -8,12 +8,13 @@ namespace PgCluster.Tests.Unit.Health;
 public sealed class NextStartChecksTests
 {
     private const string Agent = "Id=pgcluster-supervise.service|UnitFileState=enabled|Restart=always";
-    private const string Debian = "Id=postgresql@15-main.service|Restart=no|MainPID=7";
-    private const string Armed = Debian + "|LoadState=loaded|UnitFileState=enabled-runtime|ExecStop={ path=/usr/bin/pg_ctlcluster }";
+    private const string Debian = "Id=postgresql@15-main.service|Restart=no";
+    private const string Armed = Debian + "|MainPID=7|UnitFileState=enabled-runtime|ExecStop={ path=/usr/bin/pg_ctlcluster }";
     private const string Masked = Debian + "|LoadState=masked|UnitFileState=masked";
 
     [Theory]
     [InlineData(Agent, Masked, "manual", "")]
+    [InlineData(Agent, Masked + "|MainPID=7", "manual", "Warning ServiceLetsGo")]
     [InlineData(Agent, Masked, "auto", "Warning NoSecondStarter")]
     [InlineData(Agent, Debian + "|LoadState=masked|UnitFileState=masked-runtime", "auto", "Failed NoSecondStarter")]
     [InlineData(Agent, Debian + "|LoadState=loaded", "manual", "Warning NoSecondStarter")]

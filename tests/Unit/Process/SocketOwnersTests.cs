@@ -52,6 +52,7 @@ public sealed class SocketOwnersTests
     [InlineData("12:cpu:/a.service\n1:name=systemd:/system.slice/b.service\n", "b.service")]
     [InlineData("0::/\n", "")]
     [InlineData("", "")]
+    [InlineData("9:name=systemd:/\n0::/system.slice/pgbouncer.service\n", "pgbouncer.service")]
     public void Unit_is_the_innermost_when_it_is_a_service(string controlGroups, string unit) => Assert.Equal(unit, PoolerProcesses.UnitOf(controlGroups));
 
     [Theory]
