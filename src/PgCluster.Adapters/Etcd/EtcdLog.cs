@@ -30,7 +30,7 @@ internal static partial class EtcdLog
     [LoggerMessage(2120, LogLevel.Debug, "etcd watch of {Key} begins at revision {Revision} at {Endpoint}", EventName = "etcd.watch.started")]
     public static partial void WatchStarted(ILogger logger, string key, long revision, string endpoint);
 
-    [LoggerMessage(2121, LogLevel.Information, "etcd watch of {Key} at {Endpoint} broke, resumes at revision {Revision}: {Detail}",
+    [LoggerMessage(2121, LogLevel.Debug, "etcd watch of {Key} at {Endpoint} broke, resumes at revision {Revision}: {Detail}",
         EventName = "etcd.watch.broken")]
     public static partial void WatchBroken(ILogger logger, string key, string endpoint, long revision, string detail);
 

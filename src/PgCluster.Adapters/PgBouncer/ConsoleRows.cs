@@ -51,6 +51,14 @@ internal static class ConsoleRows
     /// <summary>SHOW STATE: true under a pause of everything.</summary>
     public static bool IsPaused(QueryResult state) => Rows(state).Any(row => state.Text(row, "key") is "paused" or "suspended" && state.Text(row, "value") == "yes");
 
+    /// <summary>
+    /// False when a pause of everything is ruled out, because it closes idle and new server connections, or when a paused database
+    /// already explains why clients wait.
+    /// </summary>
+    public static bool MayHideGlobalPause(QueryResult databases, QueryResult pools) =>
+        Rows(databases).All(row => databases.Number(row, "paused") == 0)
+        && Rows(pools).All(row => pools.Number(row, "sv_idle") + pools.Number(row, "sv_used") + pools.Number(row, "sv_login") == 0);
+
     /// <summary>SHOW POOLS, with what belongs to it of the settings.</summary>
     public static PoolerCounts Counts(QueryResult pools, PoolerSetup setup)
     {

@@ -64,7 +64,8 @@ internal sealed partial class PgBouncerConsole
         return new PoolerSight(ConsoleRows.Databases(answers[1]), counts)
         {
             // Before 1.19 the question is one that its log takes for a mistake: not without a sign.
-            IsPaused = (ConsoleState.IsTold(console) || counts.ClientsWaiting > 0) && await ConsoleState.IsPausedAsync(console, cancellationToken).ConfigureAwait(false),
+            IsPaused = (ConsoleState.IsTold(console) || (counts.ClientsWaiting > 0 && ConsoleRows.MayHideGlobalPause(answers[1], answers[2])))
+                && await ConsoleState.IsPausedAsync(console, cancellationToken).ConfigureAwait(false),
             SharesPort = SharesPort(setup.Settings),
             MostServers = ConsoleRows.MostServers(answers[1], answers[2]),
             Replicating = ConsoleRows.Replicating(answers[3]),

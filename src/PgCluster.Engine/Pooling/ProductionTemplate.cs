@@ -29,6 +29,16 @@ internal static class ProductionTemplate
     public static string Text(ClusterConfig config, PoolerConfig pooler, string version) =>
         string.Join('\n', Lines(config, pooler, version)) + "\n";
 
+    /// <summary>
+    /// The configuration that PgBouncer runs with until the proxy knows the primary; it points to the first node. Without any database,
+    /// the keeper could not see that nothing is paused, and PgBouncer would log its RESUME as an error.
+    /// </summary>
+    /// <inheritdoc cref="Text"/>
+    public static string FirstConfig(ClusterConfig config, PoolerConfig pooler, string version) => Text(config, pooler, version)
+        .Replace("{{.Host}}", config.Nodes[0].Host, StringComparison.Ordinal)
+        .Replace("{{.Port}}", config.Nodes[0].Port.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal)
+        .Replace("{{.Database}}", config.Postgres.Database, StringComparison.Ordinal);
+
     /// <summary>The settings that close idle connections to a lost host before another node is promoted.</summary>
     public static string[] Keepalives(TimeSpan leaderTtl) =>
         ["tcp_keepalive = 1", Setting("tcp_keepidle", Math.Max(1, (long)leaderTtl.TotalSeconds / 2)), "tcp_keepintvl = 1", "tcp_keepcnt = 3"];

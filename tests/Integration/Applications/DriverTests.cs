@@ -4,7 +4,6 @@ using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Topology;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Logs;
@@ -42,6 +41,14 @@ public sealed class DriverTests
         await lab.FailOverAsync(new FailoverRequest { Actor = "it@here", Why = "drivers" });
         await UntilAllWriteAsync();
         Assert.All(all, writers => Assert.Empty(writers.Errors));
+        await lab.Cluster.CheckAsync(Token);
+
+        // From 1.23 on, only a refused RESUME shows whether PgBouncer is shutting down.
+        if (!PoolerSetup.IsAtLeast(PgBouncerServer.Version, 1, 23))
+        {
+            Assert.Empty(lab.Info.Processes.Where(p => p.Name.StartsWith("pgbouncer-", StringComparison.Ordinal))
+                .SelectMany(p => File.ReadLines(p.LogFile)).SelectMany(line => line.Split(" ERROR ").Skip(1)));
+        }
 
         var crashed = await lab.PrimaryAsync();
         await lab.EndPostmasterAsync(crashed, UnixSignal.Kill);
@@ -74,7 +81,6 @@ public sealed class DriverTests
     private static async Task UseProductionTemplateAsync(ClusterLab lab)
     {
         var config = lab.Config with { Postgres = lab.Config.Postgres with { CaFile = lab.Config.Tls.CaFile } };
-        var primary = config.Node(await lab.PrimaryAsync());
         foreach (var pooler in config.Poolers)
         {
             await ReplaceAsync(pooler);
@@ -93,10 +99,9 @@ public sealed class DriverTests
                 ProductionTemplate.HbaFile(pooler), "local all all scram-sha-256\nhostssl all all 127.0.0.1/32 scram-sha-256\n", Token);
 
             // The playground finds its PgBouncer by the pidfile.
-            var text = ProductionTemplate.Text(config, pooler, PgBouncerServer.Version) + $"pidfile = {running.Single(e => e.Name == "pidfile").Value}\n";
-            await File.WriteAllTextAsync(pooler.TemplateFile, text, Token);
-            await new PoolerTemplate(pooler.TemplateFile, pooler.ConfigFile, config.Postgres.Database)
-                .WriteAsync(new PoolerTarget(new PrimaryAddress(primary.Host, primary.Port)), Token);
+            var pidFile = $"pidfile = {running.Single(e => e.Name == "pidfile").Value}\n";
+            await File.WriteAllTextAsync(pooler.TemplateFile, ProductionTemplate.Text(config, pooler, PgBouncerServer.Version) + pidFile, Token);
+            await File.WriteAllTextAsync(pooler.ConfigFile, ProductionTemplate.FirstConfig(config, pooler, PgBouncerServer.Version) + pidFile, Token);
         }
     }
 }
