@@ -22,6 +22,20 @@ sealed partial class Packer(Repository repository, TextWriter log)
         return await AddAgentAsync(quickly, cancellationToken);
     }
 
+    /// <summary>Creates the Debian package, and adds it to the module in bin/packages, from where New-PgCluster installs it.</summary>
+    public async Task AddDebianPackageAsync(CancellationToken cancellationToken)
+    {
+        if (await new NativeAgent(repository, log).FindAsync(cancellationToken) is not { } agent)
+        {
+            log.WriteLine("no Debian package: it is made of the native agent");
+        }
+        else if (await new DebianPackage(repository, log).BuildAsync(agent, cancellationToken) is { } package)
+        {
+            var folder = Directory.CreateDirectory(Path.Combine(repository.PackedModule, "bin", "packages"));
+            File.Copy(package, Path.Combine(folder.FullName, Path.GetFileName(package)), overwrite: true);
+        }
+    }
+
     /// <summary>The first half of <see cref="PackAsync"/>: all but the agent.</summary>
     public async Task PackCmdletsAsync(CancellationToken cancellationToken)
     {

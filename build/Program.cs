@@ -30,21 +30,10 @@ try
             await BuildAsync("PgCluster.slnx");
             return 0;
         case "pack" when words.Count == 0:
-            await BuildAsync("build/Module.slnf", Tool.WithoutAnalyzers);
-            log.WriteLine($"packed {ModulePackage.Write(await new Packer(repository, log).PackAsync(cancelled.Token), repository.Packages)}");
-            if (await new NativeAgent(repository, log).FindAsync(cancelled.Token) is { } agent)
-            {
-                await new DebianPackage(repository, log).BuildAsync(agent, cancelled.Token);
-            }
-            else
-            {
-                log.WriteLine("no Debian package: it is made of the native agent");
-            }
-
+            log.WriteLine($"packed {ModulePackage.Write(await PackForUsersAsync(), repository.Packages)}");
             return 0;
         case "install" when words is [] or ["--scope", _]:
-            await BuildAsync("build/Module.slnf", Tool.WithoutAnalyzers);
-            log.WriteLine($"installed {Installer.Install(await new Packer(repository, log).PackAsync(cancelled.Token), words.ElementAtOrDefault(1) ?? "user")}");
+            log.WriteLine($"installed {Installer.Install(await PackForUsersAsync(), words.ElementAtOrDefault(1) ?? "user")}");
             return 0;
         case "test":
             try
@@ -65,6 +54,15 @@ try
         default:
             await Console.Error.WriteLineAsync($"'{string.Join(' ', args)}' is no task: './build.sh help' has them.");
             return 2;
+    }
+
+    async Task<string> PackForUsersAsync()
+    {
+        await BuildAsync("build/Module.slnf", Tool.WithoutAnalyzers);
+        var packer = new Packer(repository, log);
+        var module = await packer.PackAsync(cancelled.Token);
+        await packer.AddDebianPackageAsync(cancelled.Token);
+        return module;
     }
 
     async Task BuildAsync(string solution, params string[] options)

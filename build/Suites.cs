@@ -7,6 +7,8 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
 {
     const int MostRepeated = 5;
 
+    bool NeedsDebianPackage => selection.Depth == TestDepth.All || selection.Areas.Contains("Install");
+
     /// <summary>True when tests ran and none failed.</summary>
     public async Task<bool> RunAsync(CancellationToken cancellationToken)
     {
@@ -27,7 +29,7 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
     }
 
     /// <summary>The native agent; null where there is none. Whoever works on one area does not wait for its compiler after each change.</summary>
-    Task<string?> FindAgentAsync(CancellationToken cancellationToken) => selection.Depth == TestDepth.Areas
+    Task<string?> FindAgentAsync(CancellationToken cancellationToken) => selection.Depth == TestDepth.Areas && !NeedsDebianPackage
         ? new NativeAgent(repository, log).FindAsync(cancellationToken)
         : new NativeAgent(repository, log).GetAsync(cancellationToken);
 
@@ -35,12 +37,13 @@ sealed class Suites(Repository repository, string? pwsh, TestSelection selection
     async Task<Dictionary<string, string>> PrepareAgentAsync(Packer packer, CancellationToken cancellationToken)
     {
         var agent = await FindAgentAsync(cancellationToken);
-        ModulePackage.Write(await packer.AddAgentAsync(quickly: selection.Depth == TestDepth.Areas, cancellationToken), repository.Packages);
-        if (agent is not null && (selection.Depth == TestDepth.All || selection.Areas.Contains("Install")))
+        var module = await packer.AddAgentAsync(quickly: selection.Depth == TestDepth.Areas, cancellationToken);
+        if (NeedsDebianPackage)
         {
-            await new DebianPackage(repository, log).BuildAsync(agent, cancellationToken);
+            await packer.AddDebianPackageAsync(cancellationToken);
         }
 
+        ModulePackage.Write(module, repository.Packages);
         return EnvironmentWith(agent);
     }
 

@@ -43,6 +43,7 @@
         'Invoke-PgMaintenance'
         'Invoke-PgRoleAdjustment'
         'Measure-PgWriteGap'
+        'New-PgCluster'
         'New-PgClusterCertificate'
         'New-PgClusterConfig'
         'New-PgPlayground'

@@ -20,6 +20,7 @@ var root = new RootCommand("High availability for PostgreSQL that can be scripte
     NodesCommand.Create(),
     NodeCommand.Create(),
     InitializeCommand.Create(),
+    HostCommand.Create(),
     HealthCommand.Create(),
     QuorumCommand.Create(),
     DurabilityCommand.Create(),

@@ -6,6 +6,7 @@ using PgCluster.Engine.Membership;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Rejoin;
 using PgCluster.Engine.Restart;
+using PgCluster.Engine.Topology;
 
 namespace PgCluster.Client;
 
@@ -48,6 +49,10 @@ internal sealed partial class ClusterConnection
     public async Task<IOperation> PrepareAsync(RemoveNodeRequest request, CancellationToken cancellationToken) => await PlanAsync(
         cluster => new RemoveNodeOperation(cluster, _file, request with { Name = Named(request.Name) }),
         nativeOnly: "who is a member", cancellationToken).ConfigureAwait(false);
+
+    /// <summary>True once the cluster has been created or adopted.</summary>
+    public async Task<bool> IsInitializedAsync(CancellationToken cancellationToken) =>
+        await _store.GetAsync(StoreKeys.Cluster, cancellationToken).ConfigureAwait(false) is not null;
 
     /// <summary><paramref name="nativeOnly"/> names the operation in its refusal where Pacemaker is the manager; null when it works there too.</summary>
     private async Task<T> PlanAsync<T>(Func<ClusterScope, T> make, string? nativeOnly, CancellationToken cancellationToken)

@@ -143,4 +143,10 @@ public enum Reason
 
     /// <summary>A row that is moved is refused for what it holds.</summary>
     DataRejected,
+
+    /// <summary>A host cannot be reached by ssh.</summary>
+    HostUnreachable,
+
+    /// <summary>A command that sets up a host has failed there.</summary>
+    HostSetupFailed,
 }

@@ -5,8 +5,8 @@ BeforeDiscovery {
 
     # The parameters of each cmdlet, pinned: one that goes or changes its name breaks scripts.
     $pinned = @{
-        'Add-PgClusterNode'     = 'Agent', 'ConfigFile', 'Confirm', 'Connection', 'DataDirectory', 'FailureDomain', 'HostName', 'Http', 'LogFile', 'Name', 'NoFailover',
-            'NoWait', 'Port', 'Reason', 'TimeoutSec', 'Weight', 'WhatIf'
+        'Add-PgClusterNode'     = 'Agent', 'ConfigFile', 'Confirm', 'Connection', 'DataDirectory', 'FailureDomain', 'HostName', 'Http', 'Install', 'LogFile', 'Name', 'NoFailover',
+            'NoWait', 'Package', 'Port', 'Reason', 'TimeoutSec', 'Weight', 'WhatIf'
         'Complete-PgSwitchover' = 'Confirm', 'Limit', 'SourceUri', 'TargetUri', 'WhatIf'
         'Connect-PgCluster'     = 'ConfigFile', 'Option', 'TlsCaFile', 'TlsCertFile', 'TlsKeyFile'
         'Disconnect-PgCluster'  = , 'Connection'
@@ -33,6 +33,7 @@ BeforeDiscovery {
         'Invoke-PgMaintenance'  = 'ConfigFile', 'Confirm', 'Connection', 'DrainTimeout', 'Force', 'Name', 'Reason', 'ScriptBlock', 'Timeout', 'WaitForRestart', 'WhatIf', 'Writers'
         'Invoke-PgRoleAdjustment' = 'ConfigFile', 'Confirm', 'Connection', 'MaxSteps', 'Reason', 'WhatIf'
         'Measure-PgWriteGap'    = 'ConfigFile', 'Connection', 'PassThru', 'ScriptBlock', 'Uri', 'Writers'
+        'New-PgCluster'         = 'Adopt', 'AllowFrom', 'Confirm', 'Database', 'Name', 'Node', 'Package', 'Path', 'PostgresVersion', 'Reason', 'WhatIf'
         'New-PgClusterConfig'   = 'AgentPort', 'Confirm', 'EtcdEndpoint', 'Force', 'HttpPort', 'Name', 'Node', 'Option', 'Path', 'Pooler', 'WhatIf'
         'New-PgClusterCertificate' = 'ConfigFile', 'Confirm', 'Days', 'Force', 'Name', 'Path', 'Reader', 'WhatIf'
         'New-PgPlayground'      = 'Asynchronous', 'Confirm', 'EtcdMembers', 'Manager', 'Name', 'Nodes', 'Setting', 'TimeoutSec', 'Tls', 'WhatIf'

@@ -29,7 +29,7 @@ internal static class ConfigurationOptions
         }
     }
 
-    public static LoadedConfig Load(ParseResult parsed) => ClusterConfiguration.Load(parsed.GetValue(ConfigFile), Overrides(parsed));
+    public static LoadedConfig Load(ParseResult parsed, string? file = null) => ClusterConfiguration.Load(file ?? parsed.GetValue(ConfigFile), Overrides(parsed));
 
     public static ClusterConnection Open(ParseResult parsed) => ClusterConnection.Open(parsed.GetValue(ConfigFile), Overrides(parsed));
 

@@ -33,6 +33,9 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
     /// <summary>What it is called after Ctrl+C, and what that does before the point of no return.</summary>
     public (string Name, string Effect) OnStop { get; init; } = ("operation", "what can be undone is undone");
 
+    /// <summary>True when no step is undone and a second run continues the first. The history has only a run that succeeded.</summary>
+    public bool IsResumable { get; init; }
+
     /// <summary>How many steps a plan has, and which is its point of no return.</summary>
     public static string CountSteps(OperationPlan plan) =>
         $"{plan.Steps.Count} steps{(plan.Steps.FirstOrDefault(s => s.PointOfNoReturn) is { } last ? $", point of no return at step {last.Number} ({last.Name})" : "")}";
@@ -78,7 +81,7 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
         OperationReport report;
         using (cancellationToken.Register(() => pipeline.Announce(progress.Committed
             ? $"The {OnStop.Name} is past its point of no return: it goes on to its end."
-            : $"The {OnStop.Name} is being stopped: {OnStop.Effect}.")))
+            : $"The {OnStop.Name} is being stopped: {(IsResumable ? "finished steps remain" : OnStop.Effect)}.")))
         {
             report = await operation.RunAsync(progress, cancellationToken);
         }
@@ -86,7 +89,7 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
         if (cancellationToken.IsCancellationRequested)
         {
             // Nobody takes a report or an error any more. A database move may have no cluster, and so no history.
-            pipeline.Announce(Summary(report) + (operation.Plan.IsDatabaseMove ? "" : $" The report is in the history: Get-PgClusterHistory -Id {report.Id}"));
+            pipeline.Announce(Summary(report) + (operation.Plan.IsDatabaseMove || IsResumable ? "" : $" The report is in the history: Get-PgClusterHistory -Id {report.Id}"));
             return;
         }
 
@@ -94,7 +97,7 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
         if (report.Outcome != OperationOutcome.Succeeded)
         {
             // Whatever failed first: that a person has to look outweighs it.
-            var reason = report.Outcome == OperationOutcome.NeedsOperator ? Reason.NeedsOperator : report.ErrorReason ?? Reason.RolledBack;
+            var reason = report.Outcome == OperationOutcome.NeedsOperator && !IsResumable ? Reason.NeedsOperator : report.ErrorReason ?? Reason.RolledBack;
             await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(reason, Summary(report)) { Report = report }));
         }
     }

@@ -146,6 +146,10 @@ public static class ErrorTable
             "SchemaChanged", ErrorCategory.InvalidOperation, "Nothing was flipped. Hold migrations back during a switchover; Test-PgSwitchover -Verbose says how to go on."),
         Reason.DataRejected => new(
             "DataRejected", ErrorCategory.InvalidData, "Nothing was flipped. Correct the rows on the source; Start-PgSwitchover goes on with what was copied."),
+        Reason.HostUnreachable => new(
+            "HostUnreachable", ErrorCategory.ConnectionError, "Check that ssh reaches the host without a prompt, then run the command again."),
+        Reason.HostSetupFailed => new(
+            "HostSetupFailed", ErrorCategory.InvalidResult, "Correct the error on the host, then run the command again: it continues the setup."),
         Reason.NoSuitableNode => new(
             "NoSuitableNode", ErrorCategory.ResourceUnavailable,
             "The message says for each node why not. Allow more lag, wait and ask again, or read from the primary with -ForcePrimary."),

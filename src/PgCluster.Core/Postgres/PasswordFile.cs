@@ -54,6 +54,10 @@ internal static class PasswordFile
         return null;
     }
 
+    /// <summary>The user and password of every line.</summary>
+    internal static IEnumerable<(string User, string Password)> Logins(IEnumerable<string> lines) =>
+        lines.Where(line => !line.StartsWith('#')).Select(Split).Where(fields => fields.Count >= 5).Select(fields => (fields[3], fields[4]));
+
     /// <summary>Every colon without a backslash ends a field, the password too.</summary>
     private static List<string> Split(string line)
     {

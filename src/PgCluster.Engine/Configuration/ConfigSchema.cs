@@ -78,6 +78,8 @@ internal static class ConfigSchema
                 "PEM file with the CA of the servers' certificates: other nodes are reached with sslmode=verify-full then. Empty to leave that to primary_conninfo." },
             { "authentication", Choice<ServerAuthentication>(), p => p.Authentication, (p, v) => p with { Authentication = v },
                 "How another node's server may ask for a password: not in clear text unless its certificate is checked, by SCRAM only, or in any way." },
+            { "allow_from", Networks, p => p.AllowFrom, (p, v) => p with { AllowFrom = v },
+                "Networks of applications. They are written into pg_hba.conf when a cluster or a pooler is created; later changes have no effect there." },
             { "replication_user", NonEmptyText, p => p.ReplicationUser, (p, v) => p with { ReplicationUser = v },
                 "Role standbys stream as." },
             { "connect_timeout", Duration(), p => p.ConnectTimeout, (p, v) => p with { ConnectTimeout = v },

@@ -34,6 +34,9 @@ internal sealed record PostgresConfig
     /// <summary>How another node's server may ask for a password.</summary>
     public ServerAuthentication Authentication { get; init; }
 
+    /// <summary>Networks of applications. A new cluster's pg_hba.conf and a new pooler admit them.</summary>
+    public ConfigList<string> AllowFrom { get; init; } = [];
+
     /// <summary>Role standbys stream as.</summary>
     public string ReplicationUser { get; init; } = "postgres";
 

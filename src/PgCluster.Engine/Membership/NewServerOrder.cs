@@ -1,4 +1,5 @@
 using System.Net;
+using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Synchronous;
 
@@ -40,10 +41,18 @@ internal sealed record NewServerOrder(string Operation, string Locale, string En
             "wal_retrieve_retry_interval = 200ms",
             "password_encryption = 'scram-sha-256'",
             .. QuorumCommit(config),
+            .. Tls(config),
         ];
 
         static string Text(int number) => number.ToString(System.Globalization.CultureInfo.InvariantCulture);
     }
+
+    private static string[] Tls(ClusterConfig config) => NewServerAccess.HasTls(config)
+        ? ["ssl = on", $"ssl_cert_file = {Literal(config.Tls.CertFile)}", $"ssl_key_file = {Literal(config.Tls.KeyFile)}"]
+        : [];
+
+    private static string Literal(string value) =>
+        $"'{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'";
 
     /// <summary>In the other modes the leader writes the list. Every node gets this line, and a primary's own name does not count.</summary>
     private static string[] QuorumCommit(ClusterConfig config) =>
@@ -61,6 +70,23 @@ internal static class NewServerAccess
     /// <summary>True when roles have passwords: the configuration names the file that has them.</summary>
     public static bool HasPasswords(ClusterConfig config) => config.Postgres.PasswordFile.Length > 0;
 
+    /// <summary>True when the nodes verify each other's servers, which then use the agents' certificates from their first start.</summary>
+    public static bool HasTls(ClusterConfig config) => config.Tls.Enabled && config.Postgres.CaFile.Length > 0;
+
+    /// <summary>The lines for postgres.allow_from, which PgBouncer reads in the same way.</summary>
+    public static IEnumerable<string> OfApplications(ClusterConfig config, bool tls) =>
+        config.Postgres.AllowFrom.Select(network => $"{(tls ? "hostssl" : "host")} all all {PgcmAccess.NetworkOf(network)} scram-sha-256");
+
+    /// <summary>The lines that admit the agent and the standby of a host, for a pg_hba.conf that exists already.</summary>
+    public static IEnumerable<string> OfMember(PostgresConfig config, string host) =>
+    [
+        $"host all {Quote(config.User)} {Address(host)} scram-sha-256",
+        $"host replication {Quote(config.ReplicationUser)} {Address(host)} scram-sha-256",
+    ];
+
+    /// <summary>The line that admits the pooler of a host there.</summary>
+    public static string OfPooler(string host) => $"host all all {Address(host)} scram-sha-256";
+
     /// <summary>True for a host that only this machine can reach.</summary>
     public static bool IsLoopback(string host) => host == "localhost" || (IPAddress.TryParse(host, out var address) && IPAddress.IsLoopback(address));
 
@@ -75,6 +101,7 @@ internal static class NewServerAccess
             $"local all all {(HasPasswords(config) ? "peer" : "trust")}",
             .. nodes.Concat(poolers).Select(host => $"host all all {host} {method}"),
             .. nodes.Select(host => $"host replication {Quote(config.Postgres.ReplicationUser)} {host} {method}"),
+            .. OfApplications(config, HasTls(config)),
         ];
     }
 

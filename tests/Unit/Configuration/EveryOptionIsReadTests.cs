@@ -34,6 +34,7 @@ public sealed class EveryOptionIsReadTests
         ["postgres.password_file"] = ("\"/secret\"", ""),
         ["postgres.ca_file"] = ("\"/ca.pem\"", ""),
         ["postgres.authentication"] = ("\"scram\"", ""),
+        ["postgres.allow_from"] = ("[\"10.0.0.0/24\"]", ""),
         ["postgres.replication_user"] = ("\"replicator\"", ""),
         ["postgres.connect_timeout"] = ("\"1s\"", ""),
         ["agent.probe_interval"] = ("\"250ms\"", ""),
@@ -189,7 +190,7 @@ public sealed class EveryOptionIsReadTests
         var standard = ConfigTexts.Load(File(option, withSample: false)).Config;
         // The variable says what the file without the sample says, so that only the flag can make the difference.
         var lower = Leaves(standard)[PropertyPath(path)];
-        var environment = path is "etcd.endpoints" or "roles.hook" or "tls.operators" or "tls.data_loss_operators" or "agent.pgcm_clients" or "rejoin.external_slots" || lower is "" or null ? [] : new Dictionary<string, string> { [option.EnvironmentVariable!] = AsVariable(lower) };
+        var environment = path is "etcd.endpoints" or "roles.hook" or "tls.operators" or "tls.data_loss_operators" or "agent.pgcm_clients" or "rejoin.external_slots" or "postgres.allow_from" || lower is "" or null ? [] : new Dictionary<string, string> { [option.EnvironmentVariable!] = AsVariable(lower) };
 
         var actual = ConfigTexts.Load(File(option, withSample: false), environment, new() { [path] = AsText(path) });
 

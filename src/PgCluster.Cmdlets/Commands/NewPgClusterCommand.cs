@@ -1,0 +1,92 @@
+using System.Management.Automation;
+using PgCluster.Client.Hosts;
+using PgCluster.Cmdlets;
+
+namespace PgCluster.Commands;
+
+/// <summary><c>New-PgCluster</c>: sets up a cluster on Debian or Ubuntu hosts over ssh.</summary>
+[Cmdlet(VerbsCommon.New, "PgCluster", DefaultParameterSetName = "New", SupportsShouldProcess = true, ConfirmImpact = ConfirmImpact.Medium)]
+[OutputType(typeof(PgClusterSetup), typeof(PlanStep), typeof(OperationReport))]
+public sealed class NewPgClusterCommand : AsyncPgCmdlet
+{
+    private RunspaceSessions _sessions = null!;
+    private string _folder = "";
+    private string? _package;
+
+    /// <summary>The cluster's name.</summary>
+    [Parameter(Mandatory = true, Position = 0)]
+    public string Name { get; set; } = "";
+
+    /// <summary>Three or more hosts, each as host, user@host or name=user@host.</summary>
+    [Parameter(Mandatory = true)]
+    public string[] Node { get; set; } = [];
+
+    /// <summary>The networks that applications connect from.</summary>
+    [Parameter(Mandatory = true)]
+    public string[] AllowFrom { get; set; } = [];
+
+    /// <summary>The application's database. The default is the cluster's name.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? Database { get; set; }
+
+    /// <summary>The major version of PostgreSQL. The default is that of the hosts' package postgresql.</summary>
+    [Parameter(ParameterSetName = "New")]
+    [ValidateRange(14, 99)]
+    public int? PostgresVersion { get; set; }
+
+    /// <summary>Keep the primary and the standbys that run on the hosts.</summary>
+    [Parameter(Mandatory = true, ParameterSetName = "Adopt")]
+    public SwitchParameter Adopt { get; set; }
+
+    /// <summary>The folder for the configuration, certificates and passwords. The default is the cluster's name, in the current folder.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? Path { get; set; }
+
+    /// <summary>The Debian package of PgCluster to install. The default is the module's.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public string? Package { get; set; }
+
+    /// <summary>Why, for the history.</summary>
+    [Parameter]
+    [ValidateNotNull]
+    public string Reason { get; set; } = "";
+
+    /// <inheritdoc/>
+    protected override void PrepareProcess()
+    {
+        _sessions = RunspaceSessions.Current;
+        _folder = GetUnresolvedProviderPathFromPSPath(Path ?? Name);
+        _package = Package is null ? null : GetUnresolvedProviderPathFromPSPath(Package);
+    }
+
+    /// <inheritdoc/>
+    protected override async Task ProcessAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
+    {
+        var request = new ClusterSetupRequest(Name, Node, AllowFrom, Database ?? Name, _folder)
+        {
+            Packages = HostPackages.Choose(_package), PostgresVersion = PostgresVersion, Adopt = Adopt, Why = Reason, Actor = Caller.Name,
+        };
+        var setup = new ClusterSetup(request, TimeProvider.System);
+        await setup.PlanAsync(cancellationToken);
+        await new OperationPrompt(pipeline, setup, $"{(Adopt ? "Adopt" : "Create")} cluster '{Name}' on {string.Join(", ", Node)}")
+        {
+            IsResumable = true,
+            Result = report => report.Outcome == OperationOutcome.Succeeded ? Connect(setup, report, pipeline) : report,
+        }.RunAsync(cancellationToken);
+    }
+
+    private PgClusterSetup Connect(ClusterSetup setup, OperationReport report, CmdletPipeline pipeline)
+    {
+        foreach (var check in setup.Warnings)
+        {
+            pipeline.Warning(check.InOneLine());
+        }
+
+        var session = PgClusterSession.Open(setup.ConfigFile);
+        _sessions.Add(session);
+        return new(session, setup.ConnectionString, setup.ConfigFile, setup.PasswordFile, report);
+    }
+}
