@@ -65,4 +65,7 @@ public sealed record NodeSuspensionRequest
 
     /// <summary>user@host of who asks.</summary>
     public string Actor { get; init; } = "";
+
+    /// <summary>True when the server stops in any case. A refusal would only turn the planned failover into an automatic one.</summary>
+    internal bool ServerStops { get; init; }
 }

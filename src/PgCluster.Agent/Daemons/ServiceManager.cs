@@ -53,6 +53,10 @@ internal static class ServiceManager
         }
     }
 
+    /// <summary>Extends the timeout of the stop that is in progress.</summary>
+    public static void ExtendTimeout(TimeSpan time) =>
+        Tell(string.Create(CultureInfo.InvariantCulture, $"EXTEND_TIMEOUT_USEC={(long)time.TotalMicroseconds}"));
+
     private static void Tell(string what)
     {
         if (Socket is not { } address)

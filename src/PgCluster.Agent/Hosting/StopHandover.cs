@@ -7,10 +7,7 @@ using PgCluster.Engine.Topology;
 
 namespace PgCluster.Agent.Hosting;
 
-/// <summary>
-/// What an agent does for its node when it is asked to stop, where <c>agent.handover_on_stop</c> says so: another node has its role then, and the server can be stopped too. The next agent of the node
-/// puts it back into service.
-/// </summary>
+/// <summary>Hands the role of a node over before its agent stops. The next agent of the node puts it back into service.</summary>
 internal sealed partial class StopHandover
 {
     private static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);
@@ -31,13 +28,11 @@ internal sealed partial class StopHandover
     }
 
     /// <summary>Hands over, at most for a minute. What goes wrong is logged: an agent that is asked to stop stops.</summary>
-    public async Task RunAsync(CancellationToken cancellationToken)
+    /// <param name="why">The reason for the history.</param>
+    /// <param name="serverStops">True when PostgreSQL stops afterwards in any case.</param>
+    public async Task RunAsync(string why, bool serverStops, CancellationToken cancellationToken)
     {
-        if (!_config.Agent.HandoverOnStop)
-        {
-            return;
-        }
-
+        var request = new NodeSuspensionRequest { Node = _node, HandsOver = true, ServerStops = serverStops, Why = why, Actor = _actor };
         try
         {
             if ((await NodeSuspensions.ReadAsync(_store, cancellationToken).ConfigureAwait(false)).ContainsKey(_node))
@@ -48,15 +43,15 @@ internal sealed partial class StopHandover
             }
 
             var began = _time.GetTimestamp();
-            while (await TryAsync(Limit - _time.GetElapsedTime(began), cancellationToken).ConfigureAwait(false) is { } why)
+            while (await TryAsync(request with { Limit = Limit - _time.GetElapsedTime(began) }, cancellationToken).ConfigureAwait(false) is { } obstacle)
             {
                 if (_time.GetElapsedTime(began) + _config.Agent.KeyRetryInterval + ShortestTry > Limit)
                 {
-                    LogKept(_node, why);
+                    LogKept(_node, obstacle);
                     return;
                 }
 
-                LogAgain(_node, why);
+                LogAgain(_node, obstacle);
                 await Task.Delay(_config.Agent.KeyRetryInterval, _time, cancellationToken).ConfigureAwait(false);
             }
         }
@@ -67,9 +62,8 @@ internal sealed partial class StopHandover
     }
 
     /// <summary>Tries once. Says why it is worth another try, as where nodes are stopped at the same time; null when this is over.</summary>
-    private async Task<string?> TryAsync(TimeSpan limit, CancellationToken cancellationToken)
+    private async Task<string?> TryAsync(NodeSuspensionRequest request, CancellationToken cancellationToken)
     {
-        var request = new NodeSuspensionRequest { Node = _node, HandsOver = true, Limit = limit, Why = "its agent was asked to stop", Actor = _actor };
         var handover = new NodeSuspensionOperation(_cluster, request);
         var plan = await handover.PlanAsync(cancellationToken).ConfigureAwait(false);
         if (plan.Refusal is { } refusal)

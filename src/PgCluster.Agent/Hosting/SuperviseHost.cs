@@ -112,6 +112,7 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
             time, logs.CreateLogger<NodeSupervisor>(), ProductVersion.Text, Environment.MachineName, RoleHookProgram.Of(config.Roles, time));
         await using var __ = node.ConfigureAwait(false);
         var handover = new StopHandover(self.Name, config, store, services.Peers, time, logs.CreateLogger<StopHandover>());
+        var agentStop = new AgentStop(config, node, handover, time, logs.CreateLogger<AgentStop>());
         var listening = services.ListenAsync(node, new FailoverMigration(new(store, services.Peers, config, time)), loaded.File);
         await handoff.PrepareAsync(() => Task.WhenAll(listening, node.LookAsync(cancellationToken))).ConfigureAwait(false);
         await services.InheritAsync(cancellationToken).ConfigureAwait(false);
@@ -120,10 +121,11 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
         using var stop = new CancellationTokenSource();
         var working = services.RunAsync(node, attempt, stop, handover.EndAsync);
         var changed = membership.Changed.ContinueWith(_ => stop.CancelAsync(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
-        var ending = StopWhenAskedAsync(handover, stop, cancellationToken);
+        var ending = StopWhenAskedAsync(agentStop, stop, cancellationToken);
         await working.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await stop.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(ending, membership.Changed.IsCompleted ? changed : Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await agentStop.StopServerAsync().ConfigureAwait(false);
         await working.ConfigureAwait(false);
         parts.Memory = node.Memory;
         if (!attempt.Asked.IsCancellationRequested)
@@ -165,7 +167,7 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
         attempt.Asked.IsCancellationRequested && await handoff.GiveAsync(attempt, parts.Poolers, parts.Memory, cancellationToken).ConfigureAwait(false);
 
     /// <summary>Ends the work when the process is asked to: after its handover, which needs the agent at work.</summary>
-    private static async Task StopWhenAskedAsync(StopHandover handover, CancellationTokenSource stop, CancellationToken asked)
+    private static async Task StopWhenAskedAsync(AgentStop agentStop, CancellationTokenSource stop, CancellationToken asked)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(asked, stop.Token);
         await Task.Delay(Timeout.InfiniteTimeSpan, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -173,7 +175,7 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
         {
             try
             {
-                await handover.RunAsync(stop.Token).ConfigureAwait(false);
+                await agentStop.HandOverAsync(stop.Token).ConfigureAwait(false);
             }
             finally
             {

@@ -34,8 +34,14 @@ internal static class NodeSuspensionChecks
     }
 
     /// <summary>The failover that moves the primary away: to the best other node.</summary>
-    internal static FailoverRequest FailoverOf(NodeSuspensionRequest request, string? heldLockKey = null) =>
-        new() { HeldLockKey = heldLockKey, Why = $"{request.Node} {(request.HandsOver ? "hands over" : "is drained")}: {request.Why}", Actor = request.Actor };
+    internal static FailoverRequest FailoverOf(NodeSuspensionRequest request, string? heldLockKey = null) => new()
+    {
+        HeldLockKey = heldLockKey,
+        Force = request.ServerStops,
+        BlockerPolicy = request.ServerStops ? BlockerPolicy.Terminate : BlockerPolicy.Wait,
+        Why = $"{request.Node} {(request.HandsOver ? "hands over" : "is drained")}: {request.Why}",
+        Actor = request.Actor,
+    };
 
     private static IEnumerable<PreflightCheck> Checks(
         ClusterView view, NodeSuspensionRequest request, ClusterConfig config, NodeObservation node, string? primary)

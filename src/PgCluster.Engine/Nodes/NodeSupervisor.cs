@@ -78,6 +78,10 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     /// <summary>What the next one goes on from; final when this one has ended its work.</summary>
     public NodeMemory Memory => _node.Memory;
 
+    public bool IsClusterSuspended => _situation.State?.IsSuspended == true;
+
+    public NodeShutdown Shutdown => new(_node, _leader);
+
     public override LastLeader? LastLeader => _situation.State?.LastLeader;
 
     private protected override AgentContext Node => _node;

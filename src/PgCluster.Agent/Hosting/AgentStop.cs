@@ -1,0 +1,90 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Adapters.Hosts;
+using PgCluster.Agent.Daemons;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Hosts;
+using PgCluster.Engine.Nodes;
+
+namespace PgCluster.Agent.Hosting;
+
+/// <summary>
+/// What an agent does after its signal to stop. When systemd stops the unit or the host, the node hands its role over and PostgreSQL
+/// shuts down. A restart leaves PostgreSQL running, and so does a stop of the unit while an operator has suspended the cluster.
+/// </summary>
+internal sealed partial class AgentStop(ClusterConfig config, NodeSupervisor node, StopHandover handover, TimeProvider time, ILogger<AgentStop> logger)
+{
+    // Only this unit is ordered against etcd, PgBouncer and the network at shutdown.
+    private const string PackagedUnit = "pgcluster-supervise.service";
+
+    // The shutdown checkpoint of a large server; Debian's unit of PostgreSQL allows as much.
+    private static readonly TimeSpan ShutdownTimeout = TimeSpan.FromHours(1);
+
+    private string? _shutdownReason;
+
+    /// <summary>The part that needs the agent's loop and listeners.</summary>
+    public async Task HandOverAsync(CancellationToken cancellationToken)
+    {
+        var cause = node.Shutdown.IsServerManaged ? await FindCauseAsync(cancellationToken).ConfigureAwait(false) : StopCause.AgentOnly;
+        if (cause == StopCause.AgentOnly || (cause == StopCause.UnitStop && node.IsClusterSuspended))
+        {
+            await (config.Agent.HandoverOnStop ? handover.RunAsync("its agent was asked to stop", false, cancellationToken) : Task.CompletedTask)
+                .ConfigureAwait(false);
+            return;
+        }
+
+        _shutdownReason = cause == StopCause.HostShutdown ? "its host shuts down" : $"{PackagedUnit} was stopped";
+        ServiceManager.ExtendTimeout(ShutdownTimeout);
+        LogShuttingDown(_shutdownReason);
+        if (config.Agent.HandoverOnStop || (config.Failover.Mode == FailoverMode.Automatic && !node.IsClusterSuspended))
+        {
+            await handover.RunAsync(_shutdownReason, serverStops: true, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>The part after the loop has ended, so that nothing starts the server again.</summary>
+    public async Task StopServerAsync()
+    {
+        if (_shutdownReason is null)
+        {
+            return;
+        }
+
+        try
+        {
+            await node.Shutdown.RunAsync(_shutdownReason).ConfigureAwait(false);
+            LogStopped();
+        }
+        catch (PgClusterException e)
+        {
+            LogIncomplete(e.Message);
+        }
+    }
+
+    private async Task<StopCause> FindCauseAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return ServiceManager.Unit == PackagedUnit
+                ? StopCauses.Parse(await new Systemctl(time).ListJobsAsync(cancellationToken).ConfigureAwait(false), PackagedUnit)
+                : StopCause.AgentOnly;
+        }
+        catch (PgClusterException e)
+        {
+            LogCauseUnknown(e.Message);
+            return StopCause.AgentOnly;
+        }
+    }
+
+    [LoggerMessage(5060, LogLevel.Information, "The node shuts down because {Why}")]
+    private partial void LogShuttingDown(string why);
+
+    [LoggerMessage(5061, LogLevel.Information, "PostgreSQL is stopped")]
+    private partial void LogStopped();
+
+    [LoggerMessage(5062, LogLevel.Warning, "The shutdown of the node is incomplete: {Error}")]
+    private partial void LogIncomplete(string error);
+
+    [LoggerMessage(5063, LogLevel.Warning,
+        "The agent cannot tell a shutdown from a restart, and leaves PostgreSQL running. Check that dbus is installed: {Error}")]
+    private partial void LogCauseUnknown(string error);
+}

@@ -1,0 +1,15 @@
+using PgCluster.Engine.Hosts;
+
+namespace PgCluster.Tests.Unit.Hosts;
+
+public sealed class StopCauseTests
+{
+    [Theory]
+    [InlineData("", StopCause.AgentOnly)]
+    [InlineData("412 pgcluster-supervise.service restart running\n", StopCause.AgentOnly)]
+    [InlineData("412 pgcluster-supervise.service restart running\n413 pgbouncer.service stop running\n", StopCause.AgentOnly)]
+    [InlineData("412 pgcluster-supervise.service stop running\n", StopCause.UnitStop)]
+    [InlineData("98  shutdown.target              start waiting\n412 pgcluster-supervise.service stop  running\n", StopCause.HostShutdown)]
+    internal void The_agents_own_job_decides(string jobs, StopCause expected) =>
+        Assert.Equal(expected, StopCauses.Parse(jobs, "pgcluster-supervise.service"));
+}
