@@ -200,6 +200,15 @@ need_viewers() {
     fi
 }
 
+# The test bed of real hosts and the tests with real drivers need these, and the quick run has neither.
+need_hosts_and_drivers() {
+    local package packages=()
+    for package in debootstrap dpkg-dev openssh-client default-jdk-headless libpostgresql-jdbc-java libhikaricp-java python3-psycopg; do
+        dpkg-query --show --showformat '${Status}' "$package" 2>/dev/null | grep -q ' installed$' || packages+=("$package")
+    done
+    install_optional 'the tests on real hosts and with real drivers' "${packages[@]}"
+}
+
 # --- PowerShell ------------------------------------------------------------------------------------------------------------------------
 
 pwsh_is_new_enough() {
@@ -258,6 +267,7 @@ case $task in
         need_dotnet
         need_servers
         case "$*" in 'test --all' | 'test --for'*' '[Pp]ictures*) need_viewers ;; esac
+        case "$*" in 'test --all' | 'test --changed' | 'test --for '*) need_hosts_and_drivers ;; esac
         # shellcheck disable=SC2046 # one word a package
         install_optional 'the native agent' $(missing_for_native)
         if found=$(find_pwsh); then

@@ -13,6 +13,7 @@ static class TestAreas
         ["docs/cmdlets.md"] = ["Module"],
         ["docs/certificates.md"] = ["Install"],
         ["docs/first-cluster.md"] = ["Install"],
+        ["docs/manual-setup.md"] = ["Install"],
         ["examples/"] = ["Module", "Failover"],
         ["packaging/"] = ["Install"],
         ["packaging/monitoring/"] = ["Pictures"],
@@ -20,11 +21,13 @@ static class TestAreas
         ["src/PgCluster.Adapters/"] = ["Failover"],
         ["src/PgCluster.Adapters/Certificates/"] = ["Access", "Grpc"],
         ["src/PgCluster.Adapters/Guard/"] = ["Leadership"],
+        ["src/PgCluster.Adapters/Hosts/"] = ["Hosts", "Install"],
         ["src/PgCluster.Adapters/Peers/"] = ["Failover"],
         ["src/PgCluster.Adapters/Process/"] = ["Process", "Postgres", "Leadership"],
         ["src/PgCluster.Agent/"] = ["Failover", "Upgrade"],
         ["src/PgCluster.Agent/Commands/"] = ["Failover"],
         ["src/PgCluster.Client/"] = ["Client", "Failover"],
+        ["src/PgCluster.Client/Hosts/"] = ["Hosts", "Install"],
         ["src/PgCluster.Cmdlets/"] = ["Module"],
         ["src/PgCluster.Core/Operations/"] = ["Operations", "Failover", "Switchover"],
         ["src/PgCluster.Core/Postgres/"] = ["Postgres", "Switchover"],
@@ -34,6 +37,7 @@ static class TestAreas
         ["src/PgCluster.Engine/Daemons/"] = ["Daemons", "Upgrade"],
         ["src/PgCluster.Engine/Election/"] = ["Election", "Failover"],
         ["src/PgCluster.Engine/Events/"] = ["Events", "Health"],
+        ["src/PgCluster.Engine/Hosts/"] = ["Hosts", "Install"],
         ["src/PgCluster.Engine/Leadership/"] = ["Leadership", "Failover"],
         ["src/PgCluster.Engine/Maintenance/"] = ["Maintenance", "Failover"],
         ["src/PgCluster.Engine/Nodes/"] = ["Nodes", "Failover"],
@@ -63,10 +67,11 @@ static class TestAreas
         ["Daemons"] = ("Upgrade", true),
         ["Debian"] = ("Install", false),
         ["Examples"] = ("Module", false),
-        ["FirstCluster"] = ("Install", false),
         ["Help"] = ("Module", true),
+        ["Hosts"] = ("Install", false),
         ["Install"] = ("Install", true),
         ["LoadContext"] = ("Module", true),
+        ["ManualSetup"] = ("Install", false),
         ["Membership"] = ("Membership", false),
         ["Module"] = ("Module", true),
         ["NewCluster"] = ("Membership", false),
@@ -110,7 +115,9 @@ static class TestAreas
     {
         if (file.StartsWith("tests/Pester/", StringComparison.Ordinal))
         {
-            return file.EndsWith(".Tests.ps1", StringComparison.Ordinal) ? [OfPester(file).Area] : ["Module"];
+            return file.EndsWith(".Tests.ps1", StringComparison.Ordinal) ? [OfPester(file).Area]
+                : file.StartsWith("tests/Pester/Hosts/", StringComparison.Ordinal) ? ["Install"]
+                : ["Module"];
         }
 
         var listed = Listed.Keys.Where(k => file.StartsWith(k, StringComparison.Ordinal)).MaxBy(k => k.Length);

@@ -1,18 +1,12 @@
-# docs/first-cluster.md and the renewal in docs/certificates.md, block by block, on hosts made of namespaces. As root, with Debian's units of etcd and PgBouncer.
+# The manual setup on the test bed of Hosts/bed.sh.
 
-BeforeDiscovery {
-    $possible = $IsLinux -and (id -u) -eq 0 -and (Test-Path /lib/systemd/system/etcd.service, /lib/systemd/system/pgbouncer.service) -notcontains $false -and
-        -not ('ip', 'curl', 'openssl' | Where-Object { -not (Get-Command $_ -CommandType Application -ErrorAction Ignore) })
-}
+BeforeDiscovery { . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1') }
 
-Describe 'The first cluster' -Tag Cluster -Skip:(-not $possible) {
+Describe 'A cluster that is set up by hand' -Tag Cluster -Skip:(-not (Test-Bed)) {
     BeforeAll {
         . (Join-Path $PSScriptRoot 'Common.ps1')
-        $folder = New-Item -ItemType Directory "$TestDrive/hosts"
-        $output = env "AGENT=$(Split-Path (Get-PackedModule))/bin/agent" "UNITS=$Repository/packaging/systemd" bash "$PSScriptRoot/FirstCluster/hosts.sh" $folder @Pwsh `
-            -NoProfile -NonInteractive -File "$PSScriptRoot/FirstCluster/Walk.ps1" "$Repository/docs/first-cluster.md" "$TestDrive/seen.json" 2>&1
-        if ($LASTEXITCODE) { throw ($output | Select-Object -Last 200 | Out-String) }
-        $seen = Get-Content "$TestDrive/seen.json" | ConvertFrom-Json
+        . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
+        $seen = Invoke-Scenario ManualSetup
     }
 
     It 'fails over, keeps its row, and replicates under TLS' {

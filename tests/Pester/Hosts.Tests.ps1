@@ -1,0 +1,166 @@
+# Clusters on the test bed of Hosts/bed.sh: Debian hosts with systemd, sshd and apt. Each scenario is a script in that folder.
+
+BeforeDiscovery {
+    . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
+    $possible = Test-Bed
+    $previousRelease = 'd8fa9a2'
+    $hasHistory = [bool](git -C $PSScriptRoot rev-parse --quiet --verify "$previousRelease^{commit}")
+}
+
+BeforeAll {
+    . (Join-Path $PSScriptRoot 'Common.ps1')
+    . (Join-Path $PSScriptRoot 'Hosts' 'Bed.ps1')
+
+    # The clients of the pooler on the host that is worked on may have errors.
+    function Assert-Undisturbed($Run) {
+        $because = ($Run.History + $Run.Journal) -join "`n"
+        $Run.Clients.Count | Should -Be 3
+        $Run.Clients.Lost | Should -Be 0, 0, 0 -Because $because
+        ($Run.Clients | Where-Object Name -NE $Run.Host).Errors | Should -BeNullOrEmpty -Because $because
+        $Run.History + $Run.Journal -match '^takeover |Rewind|base backup' | Should -BeNullOrEmpty
+    }
+}
+
+Describe 'New-PgCluster on new hosts' -Tag Cluster -Skip:(-not $possible) {
+    BeforeAll { $seen = Invoke-Scenario NewCluster }
+
+    It 'refuses <Case> by name' -ForEach @(
+        @{ Case = 'Unreachable'; Text = 'HostReachable: pg05 cannot be reached by ssh*' }
+        @{ Case = 'NoSudo'; Text = 'HostRoot: the login on pg04 cannot become root*' }
+        @{ Case = 'Data'; Text = 'HostUnused: on pg03, /var/lib/postgresql/shop has content*' }
+        @{ Case = 'Version'; Text = 'HostPackages: the repositories of pg01 offer PostgreSQL 15, and the cluster needs 17*' }
+        @{ Case = 'Twice'; Text = 'HostsDistinct: 10.0.0.12 is used twice*' }
+    ) {
+        $seen.Refusals.$Case | Should -BeLike $Text
+    }
+
+    It 'changes nothing with a refusal or with -WhatIf' {
+        $seen.Plan | Should -Be $seen.Steps.Name
+        $seen.Changed | Should -BeNullOrEmpty
+    }
+
+    It 'gives a cluster without a warning, and without an error in the journal' {
+        $seen.Problems | Should -BeNullOrEmpty
+        $seen.Errors | Should -BeNullOrEmpty
+        $seen.Row | Should -Be 1
+        $seen.SecondSetup | Should -Be 0
+        $seen.Status | Should -Match 'Status: "Primary'
+    }
+
+    It 'encrypts every connection between the hosts, and admits only the allowed network' {
+        $seen.Encrypted | Should -Be t
+        $seen.Stranger | Should -Match 'login rejected'
+    }
+
+    It 'hands the primary over when its host reboots, and disturbs no other pooler when any host does' {
+        $seen.Reboots.WasPrimary | Should -Be $true, $true, $true, $false
+        $seen.Reboots | ForEach-Object { Assert-Undisturbed $_ }
+    }
+
+    It 'is not disturbed when its packages are reinstalled, and reports the replaced server program' {
+        Assert-Undisturbed $seen.Reinstalled
+        $seen.AfterUpdate -match "^PendingRestart Warning: .*$($seen.Reinstalled.Host)" | Should -Not -BeNullOrEmpty
+    }
+
+    It 'keeps the server running through a restart or a reload of the agent, and through a stop in a suspended cluster' {
+        Assert-Undisturbed $seen.Restarted
+        $seen.KeptServer | Should -BeTrue
+    }
+
+    It 'hands over and shuts the server down when the agent is stopped' {
+        Assert-Undisturbed $seen.Stopped
+        $seen.StoppedState | Should -Match 'shut down in recovery'
+    }
+
+    It 'returns a connection string that writes within 3 s of the promotion after a power cut of its first host' {
+        $seen.PowerCut.Clients[0].Lost | Should -Be 0
+        $seen.PowerCut.Clients[0].ResumedAt - $seen.PromotedAt | Should -BeGreaterThan 0
+        $seen.PowerCut.Clients[0].ResumedAt - $seen.PromotedAt | Should -BeLessThan 3
+    }
+
+    It 'adds a host through sudo, which can become the primary' {
+        $seen.Added | Should -Be Succeeded
+        $seen.FailedOver | Should -Be pg04
+    }
+
+    It 'stops every server when all hosts power off at once, and starts again without an operator' {
+        $seen.LeftRunning | Should -Be $false, $false, $false, $false
+        $seen.RowsKept | Should -BeTrue
+    }
+}
+
+Describe 'New-PgCluster that is killed in each step' -Tag Cluster -Skip:(-not $possible) {
+    BeforeAll { $seen = Invoke-Scenario Interrupted }
+
+    It 'ends with the same cluster as a run that is not interrupted' {
+        $seen.Kills -notmatch 'VERBOSE' | Should -BeNullOrEmpty
+        $seen.Outcomes[0] | Should -Be Succeeded
+        $seen.Login | Should -Be 'app|shop|1'
+        $seen.SameSecrets | Should -BeTrue
+        $seen.Problems | Should -BeNullOrEmpty
+        $seen.Unfinished | Should -BeNullOrEmpty
+    }
+
+    It 'keeps the data when it runs once more' {
+        $seen.Outcomes[1] | Should -Be Succeeded
+        $seen.Kept | Should -Be 1
+    }
+
+    It 'refuses other arguments for the same folder' {
+        $seen.OtherArguments | Should -BeLike 'SameCluster:*'
+    }
+}
+
+Describe "Debian's instances with their data on another disk" -Tag Cluster -Skip:(-not $possible) {
+    BeforeAll { $seen = Invoke-Scenario Adoption }
+
+    It 'are refused without -Adopt, and with a database that they lack' {
+        $seen.WithoutAdopt | Should -BeLike 'HostUnused: on pg01, the PostgreSQL instance 15/main exists*-Adopt*'
+        $seen.OtherDatabase | Should -BeLike 'Database: pg01 has no database typo*'
+    }
+
+    It 'are adopted without a restart' {
+        $seen.NoRestart | Should -BeTrue
+        $seen.Problems -match ' Failed: ' | Should -BeNullOrEmpty
+    }
+
+    It 'are neither stopped nor started by apt' {
+        Assert-Undisturbed $seen.Reinstalled
+        $seen.KeptServer | Should -BeTrue
+    }
+
+    It 'fail over, get a fourth node, and survive a reboot of every host' {
+        $seen.FailedOver | Should -Be pg01
+        $seen.Added | Should -Be Succeeded
+        $seen.Reboots.WasPrimary | Should -Be $true, $true, $true, $true
+        $seen.Reboots | ForEach-Object { Assert-Undisturbed $_ }
+        $seen.Nodes | Should -Be pg01, pg02, pg03, pg04
+    }
+}
+
+Describe 'Hosts that were set up by the guide of <Release>' -Tag Cluster -Skip:(-not ($possible -and $hasHistory)) -ForEach @{ Release = $previousRelease } {
+    BeforeAll {
+        $env:PREVIOUS_RELEASE, $env:PREVIOUS_PACKAGE = $release, "$Repository/artifacts/tools/released-$release/pgcluster_0.0.1_previous.deb"
+        $output = bash "$PSScriptRoot/Hosts/previous-package.sh" $release $env:PREVIOUS_PACKAGE 2>&1
+        if ($LASTEXITCODE) { throw ($output | Out-String) }
+        $env:BED_OPTIONS = "--bind-ro=$(Split-Path (readlink -f (Get-Command dotnet).Source)):/opt/dotnet"
+        $seen = Invoke-Scenario PreviousGuide
+    }
+
+    AfterAll { $env:PREVIOUS_RELEASE = $env:PREVIOUS_PACKAGE = $env:BED_OPTIONS = $null }
+
+    It 'get the new package under clients, and keep their JSON logs' {
+        Assert-Undisturbed $seen.Upgraded
+        $seen.Programs | Select-Object -Unique | Should -Be /usr/lib/pgcluster/pgcluster
+        ($seen.Journal | ConvertFrom-Json).Message | Should -Not -BeNullOrEmpty
+    }
+
+    It "hand over at a reboot of the primary's host" {
+        Assert-Undisturbed $seen.Reboots[0]
+    }
+
+    It 'keep their settings through pgcluster host setup' {
+        Assert-Undisturbed $seen.SetUp
+        $seen.SettingsKept | Should -BeTrue
+    }
+}

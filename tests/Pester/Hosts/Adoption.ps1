@@ -1,0 +1,50 @@
+# Debian's own instances, with their data on another disk, are adopted.
+
+function Invoke-Sql([string] $Name, [string] $Sql) { $Sql | ssh $Name 'cd /; runuser -u postgres -- psql -XAtq' }
+
+$hosts = 'pg01', 'pg02', 'pg03'
+bed boot @hosts pg04
+$hosts | ForEach-Object -Parallel {
+    ssh $_ @'
+set -e
+exec 2>&1
+export DEBIAN_FRONTEND=noninteractive
+apt-get -qq update
+apt-get -qq install --no-install-recommends postgresql >/dev/null
+pg_dropcluster --stop 15 main
+mkdir /disk /srv/pgdata
+echo '/disk /srv/pgdata none bind' >>/etc/fstab
+systemctl daemon-reload
+mount /srv/pgdata
+pg_createcluster 15 main -d /srv/pgdata -o "listen_addresses=*" -o wal_log_hints=on -o "synchronous_standby_names=ANY 1 (pg01, pg02, pg03, pg04)"
+echo 'host replication old 10.0.0.0/24 scram-sha-256' >>/etc/postgresql/15/main/pg_hba.conf
+'@
+}
+ssh pg01 systemctl start postgresql@15-main
+Invoke-Sql pg01 "SET synchronous_commit = local; CREATE ROLE old LOGIN REPLICATION PASSWORD 'old'; CREATE ROLE web LOGIN PASSWORD 'web'; CREATE DATABASE shop OWNER web;"
+foreach ($name in 'pg02', 'pg03') {
+    ssh $name "cd /; rm -r /srv/pgdata/*; runuser -u postgres -- pg_basebackup -R -c fast -D /srv/pgdata -d 'host=pg01 user=old password=old application_name=$name'"
+    ssh $name systemctl start postgresql@15-main
+}
+
+$started = $hosts | ForEach-Object { Invoke-Sql $_ 'SELECT pg_postmaster_start_time()' }
+$seen.WithoutAdopt = "$(Get-ErrorOf { New-PgCluster shop -Node $hosts -AllowFrom 10.0.0.0/24 })"
+$seen.OtherDatabase = "$(Get-ErrorOf { New-PgCluster shop -Node $hosts -AllowFrom 10.0.0.0/24 -Adopt -Database typo })"
+$shop = & ([scriptblock]::Create((Get-Help New-PgCluster).Examples.Example[1].Code))
+$seen.NoRestart = "$started" -eq "$($hosts | ForEach-Object { Invoke-Sql $_ 'SELECT pg_postmaster_start_time()' })"
+$seen.Problems = Get-Problem
+$uri = $shop.ConnectionString -replace '//', '//web:web@'
+
+$seen.Reinstalled = Measure-Client (Split-Uri $uri) {
+    ssh pg01 'DEBIAN_FRONTEND=noninteractive apt-get install -y --reinstall postgresql-15 postgresql-common'
+}
+$seen.KeptServer = $started[0] -eq (Invoke-Sql pg01 'SELECT pg_postmaster_start_time()')
+
+# The server of pg01 is still the one that Debian's unit has started.
+$seen.Reboots = @(Measure-Reboot pg01 $uri)
+$seen.FailedOver = (Invoke-PgFailover pg01 -Confirm:$false).NewPrimary
+Wait-Healthy
+$seen.Added = "$((Add-PgClusterNode pg04 -Install).Outcome)"
+Wait-Healthy
+$seen.Reboots += Measure-Reboot pg02, pg03, pg04 $uri -AsPrimary
+$seen.Nodes = (Get-PgClusterNode | Where-Object State -EQ Running).Name

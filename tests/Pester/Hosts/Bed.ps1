@@ -1,0 +1,15 @@
+# For the Pester files: runs a scenario on the workstation of bed.sh.
+
+function Test-Bed {
+    $IsLinux -and (id -u) -eq 0 -and (findmnt --types cgroup2) -and (Test-Path (Join-Path $PSScriptRoot '../../../artifacts/packages/pgcluster_*.deb')) -and
+        -not ('debootstrap', 'dpkg-scanpackages', 'ssh', 'ip', 'curl', 'openssl' | Where-Object { -not (Get-Command $_ -CommandType Application -ErrorAction Ignore) }) -and
+        (/usr/bin/python3 -c 'import psycopg; print(1)' 2>$null)
+}
+
+# Returns what the scenario has recorded in $seen.
+function Invoke-Scenario([string] $Name) {
+    $folder = New-Item -ItemType Directory "$TestDrive/$Name"
+    $output = bash "$PSScriptRoot/bed.sh" $folder timeout 900 @Pwsh -NoProfile -NonInteractive -File "$PSScriptRoot/Workstation.ps1" $Name "$folder.json" 2>&1
+    if ($LASTEXITCODE) { throw ($output | Select-Object -Last 250 | Out-String) }
+    Get-Content "$folder.json" | ConvertFrom-Json
+}

@@ -1,0 +1,27 @@
+# Hosts are set up by the guide and the package of the previous release, and then get today's package.
+
+$hosts = 'pg01', 'pg02', 'pg03'
+bed boot @hosts
+foreach ($name in $hosts) {
+    scp $env:PREVIOUS_PACKAGE "${name}:"
+    ssh $name apt-get -qq update
+}
+
+. Invoke-Page (git -C $Repository show "${env:PREVIOUS_RELEASE}:docs/first-cluster.md" | Out-String)
+$uri = "${shop}?connect_timeout=2"
+Wait-Healthy
+
+$seen.Upgraded = Measure-Client (Split-Uri $uri) {
+    foreach ($name in $hosts) {
+        scp $DebianPackage "${name}:/tmp/"
+        ssh $name "apt-get install -y /tmp/$($DebianPackage.Name) && systemctl reload pgcluster-supervise pgcluster-proxy@$name"
+    }
+}
+$seen.Programs = $hosts | ForEach-Object { ssh $_ 'readlink /proc/$(systemctl show --value --property MainPID pgcluster-supervise)/exe' }
+$seen.Reboots = @(Measure-Reboot (Get-PgCluster).Primary $uri)
+$seen.Journal = ssh pg01 journalctl --quiet --identifier pgcluster --lines 1 --output cat
+
+$settings = 'md5sum /etc/default/etcd /etc/pgbouncer/pgbouncer.ini.template /etc/pgbouncer/userlist.txt; ls /etc/pgcluster'
+$before = ssh pg01 $settings
+$seen.SetUp = Measure-Client (Split-Uri $uri) { ssh pg01 pgcluster host setup }
+$seen.SettingsKept = "$before" -eq "$(ssh pg01 $settings)"

@@ -1,0 +1,108 @@
+# Runs a scenario of this folder on the workstation of bed.sh, and writes what it has recorded in $seen as JSON.
+param([string] $Scenario, [string] $Report)
+
+. (Join-Path $PSScriptRoot '..' 'Common.ps1')
+Import-Module (Get-PackedModule)
+$PSNativeCommandUseErrorActionPreference = $true
+$PSDefaultParameterValues['Wait-Until:BudgetSec'] = 120
+$DebianPackage = Get-Item "$(Split-Path (Get-PackedModule))/bin/packages/*.deb"
+
+# Runs the code blocks of a page: PowerShell here, the shell on pg01 to pg03. Dot-source it to keep the page's variables.
+function Invoke-Page([string] $Text) {
+    foreach ($block in [regex]::Matches($Text, '(?ms)^```(powershell|sh)\n(.*?)^```')) {
+        if ($block.Groups[1].Value -eq 'sh') {
+            'pg01', 'pg02', 'pg03' | ForEach-Object { ssh $_ "set -e; export DEBIAN_FRONTEND=noninteractive; $($block.Groups[2].Value)" }
+        }
+        else {
+            . ([scriptblock]::Create($block.Groups[2].Value)) | ForEach-Object { ($_ | Out-String -Width 200).Trim() }
+        }
+    }
+}
+
+function Get-Problem { @(Test-PgCluster -Detailed | Where-Object Status -NE Passed | ForEach-Object { "$($_.Name) $($_.Status): $($_.Evidence)" }) }
+
+function Wait-Healthy {
+    Wait-Until { try { (Test-PgCluster -ErrorAction Stop) -and -not (Get-PgCluster).SuspendedNodes } catch { $false } } 'every check to pass'
+    $null = Wait-PgClusterNode -Timeout 2m
+}
+
+function Move-Primary([string] $Name) {
+    if ((Get-PgCluster).Primary -ne $Name) {
+        $null = Invoke-PgFailover $Name -Confirm:$false
+        Wait-Healthy
+    }
+}
+
+function Get-BootId([string] $Name) {
+    $PSNativeCommandUseErrorActionPreference = $false
+    ssh -o ConnectTimeout=1 $Name cat /proc/sys/kernel/random/boot_id 2>$null
+}
+
+function Restart-BedHost([string] $Name) {
+    $before = Get-BootId $Name
+    ssh $Name 'systemd-run --quiet --on-active=100ms --timer-property=AccuracySec=1ms systemctl reboot'
+    Wait-Until { (Get-BootId $Name) -notin $before, $null } "$Name to boot again"
+}
+
+# Runs an action while a client writes through each URI. Returns for each its errors, lost commits and longest wait, and the history meanwhile.
+function Measure-Client([Collections.IDictionary] $Uris, [scriptblock] $Action) {
+    $run = [guid]::NewGuid().ToString('n')
+    $known = (Get-PgClusterHistory).Id
+    $anyUri = @($Uris.Values)[0]
+    psql -Xqc 'SET LOCAL client_min_messages = warning; CREATE TABLE IF NOT EXISTS writes (writer text, id int)' $anyUri
+    $writers = [ordered]@{}
+    foreach ($client in $Uris.Keys) {
+        $start = [Diagnostics.ProcessStartInfo]::new('/usr/bin/python3', [string[]]("$PSScriptRoot/writer.py", $Uris[$client], "$run-$client"))
+        $start.RedirectStandardInput = $start.RedirectStandardOutput = $true
+        $writers[$client] = [Diagnostics.Process]::Start($start)
+        $null = $writers[$client].StandardOutput.ReadLine()
+    }
+
+    $null = & $Action
+    Wait-Healthy
+    $clients = foreach ($client in $writers.Keys) {
+        $writers[$client].StandardInput.Close()
+        $log = $writers[$client].StandardOutput.ReadToEnd() | ConvertFrom-Json
+        $stored = [Collections.Generic.HashSet[long]]::new([long[]](psql -XAtc "SELECT id FROM writes WHERE writer = '$run-$client'" $anyUri))
+        $times = $log.Times + [DateTimeOffset]::UtcNow.ToUnixTimeMilliseconds() / 1000
+        $resumed = 1..($log.Times.Count - 1) | Sort-Object { $times[$_] - $times[$_ - 1] } | Select-Object -Last 1
+        [pscustomobject]@{
+            Name       = $client
+            Errors     = @($log.Errors | Select-Object -Unique)
+            Lost       = @($log.Ids | Where-Object { -not $stored.Contains($_) }).Count
+            GapSeconds = $times[$resumed] - $times[$resumed - 1]
+            ResumedAt  = $times[$resumed]
+        }
+    }
+
+    $history = Get-PgClusterHistory | Where-Object Id -NotIn $known
+    [pscustomobject]@{ Clients = @($clients); History = @($history | ForEach-Object { "$($_.Kind) $($_.Outcome): $($_.Why) $($_.Error)" }) }
+}
+
+# The URI with one pooler alone, for each of the three.
+function Split-Uri([string] $Uri) {
+    $uris = [ordered]@{}
+    1..3 | ForEach-Object { $uris["pg0$_"] = $Uri -replace '(10\.0\.0\.1\d:6432,?)+', "10.0.0.1${_}:6432" }
+    $uris
+}
+
+# Reboots each host in turn under clients. A host is the primary's when it reboots, if -AsPrimary says so.
+function Measure-Reboot([string[]] $Names, [string] $Uri, [switch] $AsPrimary) {
+    foreach ($name in $Names) {
+        if ($AsPrimary) { Move-Primary $name }
+        $wasPrimary = (Get-PgCluster).Primary -eq $name
+        Measure-Client (Split-Uri $Uri) { Restart-BedHost $name } | Add-Member -PassThru -NotePropertyMembers @{
+            Host       = $name
+            WasPrimary = $wasPrimary
+            Journal    = @(ssh $name 'journalctl --quiet --identifier pgcluster --boot -1 --lines 30 --output cat; journalctl --quiet --identifier pgcluster --boot --output cat')
+        }
+    }
+}
+
+$seen = [ordered]@{}
+try {
+    . "$PSScriptRoot/$Scenario.ps1"
+}
+finally {
+    $seen | ConvertTo-Json -Depth 6 | Set-Content $Report
+}
