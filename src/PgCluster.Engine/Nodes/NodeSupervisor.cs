@@ -207,9 +207,9 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             await refresh.ConfigureAwait(false);
             var situation = await look.ConfigureAwait(false);
             var action = NodeRule.Decide(situation);
-            if (action is not (NodeAction.Wait or NodeAction.LeaveAlone))
+            if (action is not (NodeAction.Wait or NodeAction.LeaveAlone) && status.Data != DataDirectoryState.Empty)
             {
-                // Ahead of time: a takeover must not wait for a process to start.
+                // Ahead of time: a takeover must not wait for a process to start. A guard exits while its data directory is missing.
                 _node.Guard.Ensure(cancellationToken);
             }
 
