@@ -1,5 +1,4 @@
 using System.Globalization;
-using PgCluster.Adapters.Process;
 using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Adapters.Postgres;
