@@ -237,7 +237,7 @@ internal sealed partial class LocalPostgresServer
             .With("host", upstream.Host)
             .With("hostaddr", "") // it would win over host
             .With("port", upstream.Port.ToString(CultureInfo.InvariantCulture))
-            .With("user", _options.ReplicationUser.Length > 0 ? _options.ReplicationUser : _options.User);
+            .WithUser(_options.ReplicationUser.Length > 0 ? _options.ReplicationUser : _options.User);
         if (_options.PassFile.Length > 0)
         {
             wanted = wanted.With("passfile", _options.PassFile);

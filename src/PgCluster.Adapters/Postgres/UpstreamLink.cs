@@ -29,7 +29,7 @@ internal sealed class UpstreamLink
 
     internal UpstreamAddress Upstream { get; }
 
-    private ConnectionInfo Superuser => _replication.With("user", _options.User).With("dbname", _options.Database);
+    private ConnectionInfo Superuser => _replication.WithUser(_options.User).With("dbname", _options.Database);
 
     /// <summary>
     /// For pg_basebackup, with the environment it needs: arguments can be read by everybody, so no password is among them.

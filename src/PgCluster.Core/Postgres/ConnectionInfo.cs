@@ -103,6 +103,10 @@ internal sealed class ConnectionInfo
         return new ConnectionInfo(pairs);
     }
 
+    /// <summary>A copy for this user. Another user's password is removed: it would take precedence over the password file.</summary>
+    internal ConnectionInfo WithUser(string user) =>
+        (this["user"] is { Length: > 0 } before && before != user ? With("password", "") : this).With("user", user);
+
     /// <summary>True when both say the same, in whatever order and quoting.</summary>
     internal bool SameAs(ConnectionInfo other)
     {

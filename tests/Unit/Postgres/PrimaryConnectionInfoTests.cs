@@ -14,6 +14,9 @@ public sealed class PrimaryConnectionInfoTests
     [InlineData("", "application_name=pg-02 host=10.0.0.1 port=5433 user=replicator")]
     [InlineData("user=x hostaddr=1.2.3.4 sslmode=verify-full", "user=replicator sslmode=verify-full application_name=pg-02 host=10.0.0.1 port=5433")]
     [InlineData("port='5433' host='10.0.0.1' user=replicator application_name='pg-02'", "port='5433' host='10.0.0.1' user=replicator application_name='pg-02'")]
+    [InlineData("user=old password=old", "user=replicator application_name=pg-02 host=10.0.0.1 port=5433")]
+    [InlineData("user=replicator password=own", "user=replicator password=own application_name=pg-02 host=10.0.0.1 port=5433")]
+    [InlineData("password=own", "password=own application_name=pg-02 host=10.0.0.1 port=5433 user=replicator")]
     [InlineData("postgresql://other", "application_name=pg-02 host=10.0.0.1 port=5433 user=replicator")]
     public async Task Leads_to_the_upstream_and_keeps_the_rest(string? existing, string expected) =>
         Assert.Equal(expected, await BuildAsync(Options, existing));
