@@ -151,6 +151,7 @@ Describe 'Hosts that were set up by the guide of <Release>' -Tag Cluster -Skip:(
 
     It 'get the new package under clients, and keep their JSON logs' {
         Assert-Undisturbed $seen.Upgraded
+        $seen.KeptServers | Should -BeTrue
         $seen.Programs | Select-Object -Unique | Should -Be /usr/lib/pgcluster/pgcluster
         ($seen.Journal | ConvertFrom-Json).Message | Should -Not -BeNullOrEmpty
     }

@@ -11,22 +11,22 @@ internal sealed class PoolerFiles(ClusterConfig config, PoolerConfig pooler, OsA
     public bool AreCreated => File.Exists(pooler.TemplateFile);
 
     /// <summary>True when PgBouncer has no template and serves databases of its own, which a generated configuration would drop.</summary>
-    public bool WouldReplaceDatabases => !AreCreated && DurableFile.ReadOrEmpty(pooler.ConfigFile, owner).Split('\n').Select(line => line.Trim())
-        .SkipWhile(line => line != "[databases]").Skip(1).TakeWhile(line => !line.StartsWith('['))
-        .Any(line => line is [not (';' or '#'), ..]);
+    public bool WouldReplaceDatabases => !AreCreated && DurableFile.ReadOrEmpty(pooler.ConfigFile, owner) is var text
+        && !text.StartsWith(ProductionTemplate.Heading, StringComparison.Ordinal)
+        && text.Split('\n').Select(line => line.Trim()).SkipWhile(line => line != "[databases]").Skip(1)
+            .TakeWhile(line => !line.StartsWith('[')).Any(line => line is [not (';' or '#'), ..]);
 
     /// <summary>The template is the last file, so that an interrupted setup writes all of them again.</summary>
     public IReadOnlyList<HostFile> Generate(string version)
     {
-        var template = ProductionTemplate.Text(config, pooler, version);
         var users = ProductionTemplate.AuthFile(pooler);
         var known = DurableFile.ReadOrEmpty(users, owner);
         return
         [
             new(users, known.Trim().Length > 0 ? known : string.Concat(ApplicationLogins()), owner),
             new(ProductionTemplate.HbaFile(pooler), HostTexts.PoolerAccess(config), owner),
-            new(pooler.ConfigFile, string.Join('\n', template.Split('\n').Where(line => !line.Contains("{{", StringComparison.Ordinal))), owner),
-            new(pooler.TemplateFile, template, owner),
+            new(pooler.ConfigFile, ProductionTemplate.FirstConfig(config, pooler, version), owner),
+            new(pooler.TemplateFile, ProductionTemplate.Text(config, pooler, version), owner),
         ];
     }
 

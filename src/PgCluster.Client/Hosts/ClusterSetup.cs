@@ -14,7 +14,7 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
     private static readonly TimeSpan ServicesStart = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan WarningsSettle = TimeSpan.FromSeconds(15);
 
-    private IReadOnlyList<HostSurvey> _hosts = [];
+    private HostSurvey[] _hosts = [];
     private ClusterBlueprint _blueprint = null!;
 
     public string ConfigFile => Folder.ConfigFile;
@@ -96,7 +96,7 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
     private HostNeeds NeedsOf(HostSurvey host) => NeedsFor(_blueprint.PostgresVersion == 0 ? null : _blueprint.PostgresVersion) with
     {
         Pooler = true,
-        Etcd = _hosts.Take(ClusterBlueprint.EtcdMembers(_hosts.Count)).Contains(host),
+        Etcd = _hosts.Take(ClusterBlueprint.EtcdMembers(_hosts.Length)).Contains(host),
         NewServerPort = request.Adopt ? null : ClusterBlueprint.PostgresPort,
     };
 
@@ -135,7 +135,7 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
             return "";
         });
 
-    private Task AdmitAsync(HostSurvey host, CancellationToken cancellationToken)
+    private Task<string> AdmitAsync(HostSurvey host, CancellationToken cancellationToken)
     {
         var (config, server, role) = (Folder.LoadConfig(), host.Servers[0], ClusterBlueprint.AgentRole);
         string[] addresses = [.. _hosts.Select(member => member.Address)];

@@ -1,6 +1,5 @@
 using System.Globalization;
 using PgCluster.Adapters.Hosts;
-using PgCluster.Core.Operations;
 using PgCluster.Engine.Hosts;
 
 namespace PgCluster.Client.Hosts;
@@ -54,7 +53,13 @@ internal abstract class HostOperation(ClusterFolder folder, IReadOnlyList<string
         var began = Time.GetTimestamp();
         while (await TryAsync().ConfigureAwait(false) is { } obstacle)
         {
-            await (Time.GetElapsedTime(began) < patience ? Task.Delay(PollInterval, Time, cancellationToken) : throw obstacle).ConfigureAwait(false);
+            // The lock of an interrupted run expires after failover.lock_ttl.
+            if (Time.GetElapsedTime(began) >= patience && obstacle.Reason != Reason.LockHeld)
+            {
+                throw obstacle;
+            }
+
+            await Task.Delay(PollInterval, Time, cancellationToken).ConfigureAwait(false);
         }
 
         async Task<PgClusterException?> TryAsync()

@@ -11,7 +11,7 @@ namespace PgCluster.Client.Hosts;
 internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest request, IReadOnlyList<string> packages, TimeProvider time)
     : HostOperation(new ClusterFolder(Path.GetDirectoryName(cluster.ConfigFile) ?? "", time), packages, request.Why, request.Actor, time)
 {
-    private IReadOnlyList<HostSurvey> _members = [];
+    private HostSurvey[] _members = [];
     private HostSurvey _host = null!;
     private HostSurvey _primary = null!;
     private HostNeeds _needs = null!;
@@ -97,7 +97,7 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
             });
     }
 
-    private Task AdmitAsync(string name, CancellationToken cancellationToken)
+    private Task<string> AdmitAsync(string name, CancellationToken cancellationToken)
     {
         var member = _members.First(candidate => candidate.Name == name);
         var lines = NewServerAccess.OfMember(Folder.LoadConfig().Postgres, _node.Address);

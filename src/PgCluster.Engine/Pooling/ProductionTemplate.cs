@@ -10,6 +10,9 @@ internal static class ProductionTemplate
     /// <summary>max_client_conn. PgBouncer's service needs a higher limit of open files.</summary>
     public const int MaxClients = 5000;
 
+    /// <summary>The first line of the template, and so of every file that is generated from it.</summary>
+    public const string Heading = "; The proxy generates PgBouncer's configuration from the template. Edit the template, not the generated file.";
+
     private const int DefaultPoolSize = 20;
 
     // All poolers together stay below PostgreSQL's default max_connections of 100, with room for agents and operators.
@@ -51,7 +54,7 @@ internal static class ProductionTemplate
 
     private static string[] Lines(ClusterConfig config, PoolerConfig pooler, string version) =>
     [
-        "; The proxy generates PgBouncer's configuration from the template. Edit the template, not the generated file.",
+        Heading,
         "[databases]",
         DatabaseKey(config.Postgres.Database) + " = host={{.Host}} port={{.Port}} dbname={{.Database}}",
         "",

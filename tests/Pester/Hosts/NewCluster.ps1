@@ -57,7 +57,7 @@ $null = Resume-PgCluster
 Wait-Healthy
 $seen.KeptServer = $before -eq (ssh $primary $postmaster)
 $seen.Stopped = Measure-Client (Split-Uri $uri) {
-    ssh $primary systemctl stop pgcluster-supervise
+    ssh $primary 'systemctl reload pgcluster-supervise && systemctl stop pgcluster-supervise'
     $seen.StoppedState = "$(ssh $primary '/usr/lib/postgresql/15/bin/pg_controldata /var/lib/postgresql/shop | grep "cluster state"')"
     ssh $primary systemctl start pgcluster-supervise
 }

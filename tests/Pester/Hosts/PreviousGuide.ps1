@@ -11,12 +11,18 @@ foreach ($name in $hosts) {
 $uri = "${shop}?connect_timeout=2"
 Wait-Healthy
 
+$servers = { $hosts | ForEach-Object { ssh $_ head -n 1 /var/lib/postgresql/shop/postmaster.pid } }
+$pids = & $servers
 $seen.Upgraded = Measure-Client (Split-Uri $uri) {
     foreach ($name in $hosts) {
         scp $DebianPackage "${name}:/tmp/"
         ssh $name "apt-get install -y /tmp/$($DebianPackage.Name) && systemctl reload pgcluster-supervise pgcluster-proxy@$name"
     }
+
+    # Longer than leader.ttl, after which a guard of that release would stop its server.
+    Start-Sleep 12
 }
+$seen.KeptServers = "$pids" -eq "$(& $servers)"
 $seen.Programs = $hosts | ForEach-Object { ssh $_ 'readlink /proc/$(systemctl show --value --property MainPID pgcluster-supervise)/exe' }
 $seen.Reboots = @(Measure-Reboot (Get-PgCluster).Primary $uri)
 $seen.Journal = ssh pg01 journalctl --quiet --identifier pgcluster --lines 1 --output cat

@@ -46,13 +46,13 @@ function Restart-BedHost([string] $Name) {
 
 # Runs an action while a client writes through each URI. Returns for each its errors, lost commits and longest wait, and the history meanwhile.
 function Measure-Client([Collections.IDictionary] $Uris, [scriptblock] $Action) {
-    $run = [guid]::NewGuid().ToString('n')
+    $id = [guid]::NewGuid().ToString('n')
     $known = (Get-PgClusterHistory).Id
     $anyUri = @($Uris.Values)[0]
     psql -Xqc 'SET LOCAL client_min_messages = warning; CREATE TABLE IF NOT EXISTS writes (writer text, id int)' $anyUri
     $writers = [ordered]@{}
     foreach ($client in $Uris.Keys) {
-        $start = [Diagnostics.ProcessStartInfo]::new('/usr/bin/python3', [string[]]("$PSScriptRoot/writer.py", $Uris[$client], "$run-$client"))
+        $start = [Diagnostics.ProcessStartInfo]::new('/usr/bin/python3', [string[]]("$PSScriptRoot/writer.py", $Uris[$client], "$id-$client"))
         $start.RedirectStandardInput = $start.RedirectStandardOutput = $true
         $writers[$client] = [Diagnostics.Process]::Start($start)
         $null = $writers[$client].StandardOutput.ReadLine()
@@ -63,7 +63,7 @@ function Measure-Client([Collections.IDictionary] $Uris, [scriptblock] $Action) 
     $clients = foreach ($client in $writers.Keys) {
         $writers[$client].StandardInput.Close()
         $log = $writers[$client].StandardOutput.ReadToEnd() | ConvertFrom-Json
-        $stored = [Collections.Generic.HashSet[long]]::new([long[]](psql -XAtc "SELECT id FROM writes WHERE writer = '$run-$client'" $anyUri))
+        $stored = [Collections.Generic.HashSet[long]]::new([long[]](psql -XAtc "SELECT id FROM writes WHERE writer = '$id-$client'" $anyUri))
         $times = $log.Times + [DateTimeOffset]::UtcNow.ToUnixTimeMilliseconds() / 1000
         $resumed = 1..($log.Times.Count - 1) | Sort-Object { $times[$_] - $times[$_ - 1] } | Select-Object -Last 1
         [pscustomobject]@{
@@ -91,10 +91,11 @@ function Measure-Reboot([string[]] $Names, [string] $Uri, [switch] $AsPrimary) {
     foreach ($name in $Names) {
         if ($AsPrimary) { Move-Primary $name }
         $wasPrimary = (Get-PgCluster).Primary -eq $name
-        Measure-Client (Split-Uri $Uri) { Restart-BedHost $name } | Add-Member -PassThru -NotePropertyMembers @{
+        $run = Measure-Client (Split-Uri $Uri) { Restart-BedHost $name }
+        $run | Add-Member -PassThru -NotePropertyMembers @{
             Host       = $name
             WasPrimary = $wasPrimary
-            Journal    = @(ssh $name 'journalctl --quiet --identifier pgcluster --boot -1 --lines 30 --output cat; journalctl --quiet --identifier pgcluster --boot --output cat')
+            Journal    = @(ssh $name 'journalctl --quiet --unit pgcluster-supervise --boot -1 --output cat | sed -n "/^Stopping/,\$p"; journalctl --quiet --unit pgcluster-supervise --boot --output cat')
         }
     }
 }
