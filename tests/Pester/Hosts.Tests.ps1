@@ -62,6 +62,12 @@ Describe 'New-PgCluster on new hosts' -Tag Cluster -Skip:(-not $possible) {
         $seen.AfterUpdate -match "^PendingRestart Warning: .*$($seen.Reinstalled.Host)" | Should -Not -BeNullOrEmpty
     }
 
+    It 'is patched and rebooted host by host with the documented command' {
+        $seen.Patched.Clients[0].Lost | Should -Be 0
+        $seen.Patched.History -match '^takeover |^rejoin ' | Should -BeNullOrEmpty
+        $seen.AfterPatch | Should -BeNullOrEmpty
+    }
+
     It 'keeps the server running through a restart or a reload of the agent, and through a stop in a suspended cluster' {
         Assert-Undisturbed $seen.Restarted
         $seen.KeptServer | Should -BeTrue

@@ -17,7 +17,7 @@ $seen.Refusals = [ordered]@{
 }
 ssh pg03 'rm -r /var/lib/postgresql'
 $seen.Plan = (New-PgCluster shop -Node pg01, pg02, pg03 -AllowFrom 10.0.0.0/24 -WhatIf).Name
-$seen.Changed = @((Compare-Object $disks (Get-Disk)).InputObject) + (Get-ChildItem).Name
+$seen.Changed = @(Compare-Object $disks (Get-Disk) -PassThru) + @(Get-ChildItem -Name)
 
 . Invoke-Page (Get-Content -Raw "$Repository/docs/first-cluster.md")
 $uri = $shop.ConnectionString
@@ -46,6 +46,10 @@ $seen.Reinstalled = Measure-Client (Split-Uri $uri) {
     }
 } | Add-Member -PassThru -NotePropertyMembers @{ Host = $primary }
 $seen.AfterUpdate = Get-Problem
+$patchAndReboot = [regex]::Match((Get-Content -Raw "$Repository/docs/maintenance.md"), '(?s)## Minor updates.*?(```powershell.*?```)').Groups[1].Value
+$seen.Patched = Measure-Client @{ all = $uri } { $ConfirmPreference = 'None'; Invoke-Page $patchAndReboot }
+$seen.AfterPatch = Get-Problem
+$primary = (Get-PgCluster).Primary
 
 $postmaster = "head -n 1 /var/lib/postgresql/shop/postmaster.pid"
 $before = ssh $primary $postmaster
