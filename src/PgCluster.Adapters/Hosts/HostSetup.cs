@@ -82,7 +82,8 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
                 "use https endpoints and set etcd.ca_file, etcd.cert_file and etcd.key_file, or configure etcd by hand", Reason.InvalidConfiguration);
         }
 
-        if (host.Pooler is { } pooler && OsAccount.Find("postgres") is { } postgres && new PoolerFiles(host.Config, pooler, postgres) is { AreCreated: false } files)
+        if (host.Pooler is { } pooler && OsAccount.Find("postgres") is { } postgres
+            && new PoolerFiles(host.Config, pooler, postgres) is { AreCreated: false } files)
         {
             if (files.WouldReplaceDatabases)
             {

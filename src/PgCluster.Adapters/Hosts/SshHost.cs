@@ -52,10 +52,9 @@ internal sealed class SshHost(SshTarget target, TimeProvider time)
         var result = await SendAsync(AsRoot(command), input, Unlimited, cancellationToken).ConfigureAwait(false);
         return result.ExitCode == 0
             ? result.Output
-            : throw new PgClusterException(result.ExitCode == SshFailure ? Reason.HostUnreachable : Reason.HostSetupFailed, $"on {target.Name}: {Cause(result)}")
-            {
-                Target = target.Name,
-            };
+            : throw new PgClusterException(
+                result.ExitCode == SshFailure ? Reason.HostUnreachable : Reason.HostSetupFailed,
+                $"on {target.Name}: {Cause(result)}") { Target = target.Name };
     }
 
     private Task<ProgramResult> SendAsync(string command, string input, TimeSpan timeout, CancellationToken cancellationToken) => ProgramRunner.RunAsync(

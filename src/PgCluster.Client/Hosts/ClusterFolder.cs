@@ -65,7 +65,8 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
     /// <summary>How a node was reached when it was set up; null when that is not recorded.</summary>
     public SshTarget? TargetOf(string node) => ReadTargets().FirstOrDefault(target => target.Name == node);
 
-    public string PasswordOf(string role) => Core.Postgres.PasswordFile.Logins(File.ReadLines(PasswordFile)).FirstOrDefault(login => login.User == role).Password
+    public string PasswordOf(string role) =>
+        Core.Postgres.PasswordFile.Logins(File.ReadLines(PasswordFile)).FirstOrDefault(login => login.User == role).Password
         ?? throw new PgClusterException(Reason.InvalidConfiguration, $"{PasswordFile} has no password for {role}; add a line *:*:*:{role}:PASSWORD");
 
     /// <summary>The content of a node's /etc/pgcluster. The cluster's CA is first: a later run recognizes the host by it.</summary>

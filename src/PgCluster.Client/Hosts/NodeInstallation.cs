@@ -85,7 +85,8 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
         Add("access", $"admit {_node.Address} in pg_hba.conf", members, StepTimeout, token => AtOnce.EachAsync(members, name => AdmitAsync(name, token)));
         Add("member", $"make {request.Name} a member", _isMember ? [] : host, StepTimeout, JoinAsync);
         Add("files", $"add {request.Name} to {Folder.ConfigFile}, and copy the configuration, certificates and passwords", host, StepTimeout, CopyAsync);
-        Add("services", "start the agent (pgcluster host setup)", host, StepTimeout, token => Ssh(_host.Target).RunAsync(HostScripts.Setup(request.Name), token));
+        Add("services", "start the agent (pgcluster host setup)", host, StepTimeout,
+            token => Ssh(_host.Target).RunAsync(HostScripts.Setup(request.Name), token));
         Add("stream", $"wait until {request.Name} has a base backup and streams", request.Wait ? host : [], request.Timeout + StepTimeout,
             token => cluster.WaitForNodesAsync(host, NodeCondition.Ready, request.Timeout, null, token));
 

@@ -32,7 +32,6 @@ internal static class HostChecks
 {
     public const int OldestPostgres = 14;
 
-    // Certificates are valid from a few minutes before they are issued.
     private static readonly TimeSpan LargestClockOffset = TimeSpan.FromMinutes(2);
 
     /// <summary>Whether the host could be surveyed at all. The other checks need that.</summary>
@@ -60,7 +59,7 @@ internal static class HostChecks
         {
             yield return new("HostClock", CheckStatus.Failed,
                 string.Create(CultureInfo.InvariantCulture, $"the clock of {host.Name} differs from this machine's by {host.ClockOffset?.TotalSeconds:0} s"),
-                "synchronize both clocks: certificates would be refused as not yet valid");
+                "synchronize both clocks: certificates and suspensions depend on them");
         }
 
         yield return Packages(host, needs);

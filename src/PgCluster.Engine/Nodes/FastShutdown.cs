@@ -3,6 +3,16 @@ namespace PgCluster.Engine.Nodes;
 /// <summary>A fast shutdown whose timeout counts from its last progress. A slow shutdown checkpoint still ends sooner than crash recovery.</summary>
 internal static class FastShutdown
 {
+    /// <summary>A standby that hangs must not keep clients waiting: a shutdown without progress becomes an immediate one.</summary>
+    public static async Task OrImmediateAsync(NodeContext node, TimeSpan patience)
+    {
+        if (!await TryAsync(node.Server, patience, node.Time).ConfigureAwait(false))
+        {
+            NodeLog.ShutdownTooSlow(node.Logger, patience.TotalSeconds);
+            await node.Server.StopAsync(ShutdownMode.Immediate, CancellationToken.None).ConfigureAwait(false);
+        }
+    }
+
     /// <summary>False, with the server still shutting down, when the checkpointer has written nothing for <paramref name="patience"/>.</summary>
     public static async Task<bool> TryAsync(IPostgresServer server, TimeSpan patience, TimeProvider time)
     {

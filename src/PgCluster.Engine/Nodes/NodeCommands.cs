@@ -244,7 +244,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         // From here on without the caller's token: a server that was told to stop has to be started again.
         NodeLog.Restarting(_node.Logger, operation.Id, status.Role);
         _node.Intend(i => i.Restart(status.PostmasterPid));
-        await StopForRestartAsync(_node.Config.Failover.MigrateTimeout).ConfigureAwait(false);
+        await FastShutdown.OrImmediateAsync(_node, _node.Config.Failover.MigrateTimeout).ConfigureAwait(false);
         var failure = isPrimary ? await _leader.ComeBackAsync().ConfigureAwait(false) : await StartStandbyAsync().ConfigureAwait(false);
         if (failure is not null)
         {
@@ -305,16 +305,6 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         }
     }
 
-    /// <summary>A standby that hangs must not keep clients waiting: a shutdown without progress becomes an immediate one.</summary>
-    private async Task StopForRestartAsync(TimeSpan patience)
-    {
-        if (!await FastShutdown.TryAsync(_node.Server, patience, _node.Time).ConfigureAwait(false))
-        {
-            NodeLog.ShutdownTooSlow(_node.Logger, patience.TotalSeconds);
-            await _node.Server.StopAsync(ShutdownMode.Immediate, CancellationToken.None).ConfigureAwait(false);
-        }
-    }
-
     private async Task<string?> StartStandbyAsync()
     {
         using var budget = new CancellationTokenSource(_node.Config.Failover.RestartTimeout, _node.Time);
@@ -368,7 +358,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         var status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
         if (status.PostmasterPid != 0 && status.PostmasterPid == _node.Intent.EndsOnCommand)
         {
-            await StopForRestartAsync(new LeaderTiming(_node.Config.Leader.Ttl).StopBudget).ConfigureAwait(false);
+            await FastShutdown.OrImmediateAsync(_node, new LeaderTiming(_node.Config.Leader.Ttl).StopBudget).ConfigureAwait(false);
         }
 
         return status;

@@ -14,13 +14,7 @@ internal sealed class NodeShutdown(NodeContext node, NodeLeader leader)
             leader.Pause.Begin(term);
         }
 
-        var patience = node.Config.Failover.MigrateTimeout;
-        if (!await FastShutdown.TryAsync(node.Server, patience, node.Time).ConfigureAwait(false))
-        {
-            NodeLog.ShutdownTooSlow(node.Logger, patience.TotalSeconds);
-            await node.Server.StopAsync(ShutdownMode.Immediate, CancellationToken.None).ConfigureAwait(false);
-        }
-
+        await FastShutdown.OrImmediateAsync(node, node.Config.Failover.MigrateTimeout).ConfigureAwait(false);
         await node.MarkDeposedAsync().ConfigureAwait(false);
         await node.Lease.ReleaseAsync(why, CancellationToken.None).ConfigureAwait(false);
     }

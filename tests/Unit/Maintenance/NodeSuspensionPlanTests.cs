@@ -119,6 +119,18 @@ public sealed class NodeSuspensionPlanTests
         Assert.Empty(plan.Steps);
     }
 
+    [Theory]
+    [InlineData(false, Reason.PoolerUnreachable)]
+    [InlineData(true, null)]
+    public void A_silent_pooler_blocks_no_handover_of_a_server_that_stops_in_any_case(bool serverStops, Reason? refusal)
+    {
+        var view = SampleView.Sound();
+        view = view with { Poolers = [.. view.Poolers.Select(p => p with { Pooler = p.Pooler with { State = PoolerState.Unreachable } })] };
+        var request = Request with { Node = "pg01", HandsOver = true, ServerStops = serverStops };
+
+        Assert.Equal(refusal, Assess(view, request, SynchronousMode.Availability).Refusal?.Reason);
+    }
+
     [Fact]
     public void The_lock_of_the_run_itself_is_no_obstacle()
     {
