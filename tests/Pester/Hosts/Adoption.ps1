@@ -16,7 +16,7 @@ mkdir /disk /srv/pgdata
 echo '/disk /srv/pgdata none bind' >>/etc/fstab
 systemctl daemon-reload
 mount /srv/pgdata
-pg_createcluster 15 main -d /srv/pgdata -o "listen_addresses=*" -o wal_log_hints=on -o "synchronous_standby_names=ANY 1 (pg01, pg02, pg03, pg04)"
+pg_createcluster 15 main -d /srv/pgdata -o "listen_addresses=*" -o wal_log_hints=on -o "synchronous_standby_names=ANY 1 (pg01, pg02, pg03)" >/dev/null
 echo 'host replication old 10.0.0.0/24 scram-sha-256' >>/etc/postgresql/15/main/pg_hba.conf
 '@
 }
