@@ -6,10 +6,11 @@ function Test-Bed {
         (/usr/bin/python3 -c 'import psycopg; print(1)' 2>$null)
 }
 
-# Returns what the scenario has recorded in $seen.
+# Returns what the scenario has recorded in $seen. The record, which has its times too, stays in artifacts/test-results.
 function Invoke-Scenario([string] $Name) {
     $folder = New-Item -ItemType Directory "$TestDrive/$Name"
-    $output = bash "$PSScriptRoot/bed.sh" $folder timeout 900 @Pwsh -NoProfile -NonInteractive -File "$PSScriptRoot/Workstation.ps1" $Name "$folder.json" 2>&1
+    $record = Join-Path (New-Item -ItemType Directory -Force "$Repository/artifacts/test-results") "hosts-$Name.json"
+    $output = bash "$PSScriptRoot/bed.sh" $folder timeout 900 @Pwsh -NoProfile -NonInteractive -File "$PSScriptRoot/Workstation.ps1" $Name $record 2>&1
     if ($LASTEXITCODE) { throw ($output | Select-Object -Last 250 | Out-String) }
-    Get-Content "$folder.json" | ConvertFrom-Json
+    Get-Content $record | ConvertFrom-Json
 }

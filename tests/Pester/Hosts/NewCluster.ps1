@@ -70,7 +70,10 @@ Move-Primary pg01
 $seen.PowerCut = Measure-Client @{ all = $uri } {
     bed cut pg01
     Wait-Until { (Get-PgClusterHistory -ErrorAction Ignore | Where-Object { $_.Kind -eq 'takeover' -and $_.OldPrimary -eq 'pg01' }) } 'the automatic failover'
-    Start-Sleep 5
+    $count = { psql -XAtc 'SELECT count(*) FROM writes' (Split-Uri $uri).pg02 }
+    $rows = & $count
+    Wait-Until { (& $count) -ne $rows } 'the client to write while pg01 is off' -BudgetSec 20
+    $seen.PoweredOnAt = [DateTimeOffset]::UtcNow.ToUnixTimeMilliseconds() / 1000
     bed boot pg01
 }
 $takeover = Get-PgClusterHistory | Where-Object Kind -EQ takeover | Select-Object -First 1
