@@ -45,11 +45,25 @@ public sealed record SwitchoverDataSourceOptions
         Version = version,
     };
 
+    private static NpgsqlDataSourceBuilder Builder(LibpqUri uri)
+    {
+        var settings = uri.ToConnectionString();
+        if (settings.Password is not null || Environment.GetEnvironmentVariable("PGPASSWORD") is { Length: > 0 } || uri.FindPassword() is null)
+        {
+            return new NpgsqlDataSourceBuilder(settings.ConnectionString);
+        }
+
+        // The password file is read at each login, by our reader: the driver's throws at lines that libpq skips.
+        settings.Passfile = null;
+        return new NpgsqlDataSourceBuilder(settings.ConnectionString)
+            .UsePasswordProvider(_ => uri.FindPassword() ?? "", (_, _) => ValueTask.FromResult(uri.FindPassword() ?? ""));
+    }
+
     private static NpgsqlDataSourceBuilder Builder(string address, string name)
     {
         if (address.StartsWith("postgres://", StringComparison.Ordinal) || address.StartsWith("postgresql://", StringComparison.Ordinal))
         {
-            return new NpgsqlDataSourceBuilder(LibpqUri.Parse(address).ToConnectionString().ConnectionString);
+            return Builder(LibpqUri.Parse(address));
         }
 
         try

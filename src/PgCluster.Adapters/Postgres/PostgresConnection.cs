@@ -57,7 +57,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
         };
         if (isElsewhere)
         {
-            options.Proof.Apply(ConnectionInfo.Empty, settings);
+            options.Proof.Apply(ConnectionInfo.Empty, LibpqEnvironment.Current, settings);
         }
 
         _source = Build(settings.ConnectionString, Password);

@@ -24,38 +24,36 @@ internal sealed record ServerProof(string CaFile = "", ServerAuthentication Auth
     }
 
     /// <summary>What the server may ask for, as libpq's require_auth; null for anything.</summary>
-    internal string? RequiredOf(ConnectionInfo info) =>
-        Authentication == ServerAuthentication.Scram ? Scram
-        : info["require_auth"] is { Length: > 0 } own ? own
-        : Authentication == ServerAuthentication.Any || ModeOf(info) is SslMode.VerifyCA or SslMode.VerifyFull ? null
-        : "!password";
-
-    /// <summary>Tells the driver the same.</summary>
-    internal void Apply(ConnectionInfo info, NpgsqlConnectionStringBuilder builder)
+    /// <exception cref="NpgsqlException">libpq would reject the settings.</exception>
+    internal string? RequiredOf(ConnectionInfo info, LibpqEnvironment environment)
     {
-        info = AddTo(info, null);
-        builder.SslMode = ModeOf(info) ?? builder.SslMode;
-        builder.RootCertificate = IsBySystem(info) ? null : info["sslrootcert"];
-        builder.SslCertificate = info["sslcert"];
-        builder.SslKey = info["sslkey"];
-
-        // The driver has no OAuth, and no word for it.
-        builder.RequireAuth = RequiredOf(info)?.Split(',').Where(method => method.TrimStart('!') != "oauth").DefaultIfEmpty("!password") is { } methods
-            ? string.Join(',', methods.Select(method => method.StartsWith('!') ? "!" + DriverWord(method[1..]) : DriverWord(method)))
-            : null;
+        var (parameters, security) = Read(info, environment);
+        return Authentication == ServerAuthentication.Scram ? Scram
+            : parameters["require_auth"] ?? (Authentication == ServerAuthentication.Any || security.Verifies ? null : "!password");
     }
 
-    private static string DriverWord(string method) => method switch { Scram => "ScramSHA256", "password" => "Password", "none" => "None", _ => method.ToUpperInvariant() };
-
-    // libpq's word for the machine's own certificates, by which the server's name is checked too (16 and later); the driver would look for a file of that name.
-    private static bool IsBySystem(ConnectionInfo info) => info["sslrootcert"] == "system";
-
-    private static SslMode? ModeOf(ConnectionInfo info) => info["sslmode"] switch
+    /// <summary>Tells the driver the same. A parameter that the driver lacks, such as sslcrl, must not stop a failover and is skipped.</summary>
+    /// <exception cref="NpgsqlException">libpq would reject the settings.</exception>
+    internal void Apply(ConnectionInfo info, LibpqEnvironment environment, NpgsqlConnectionStringBuilder builder)
     {
-        "disable" => SslMode.Disable,
-        "require" => SslMode.Require,
-        "verify-ca" => SslMode.VerifyCA,
-        "verify-full" => SslMode.VerifyFull,
-        _ => IsBySystem(info) ? SslMode.VerifyFull : null,
-    };
+        Read(info, environment).Security.Apply(builder);
+        builder.RequireAuth = LibpqSecurity.ToDriverMethods(RequiredOf(info, environment));
+
+        // The driver would send PGCLIENTENCODING to the server, and still read and write UTF-8.
+        builder.ClientEncoding = "UTF8";
+    }
+
+    private (LibpqParameters Parameters, LibpqSecurity Security) Read(ConnectionInfo info, LibpqEnvironment environment)
+    {
+        try
+        {
+            var parameters = LibpqParameters.Resolve(AddTo(info, null), environment);
+            return (parameters, new LibpqSecurity(parameters));
+        }
+        catch (PgClusterException e)
+        {
+            // To the callers this is a login that failed.
+            throw new NpgsqlException(e.Message);
+        }
+    }
 }

@@ -29,6 +29,13 @@ internal sealed class UpstreamLink
 
     internal UpstreamAddress Upstream { get; }
 
+    /// <summary>The WAL receiver's: it inherits the agent's variables, runs in the data directory, and has the home of that one's owner.</summary>
+    private LibpqEnvironment ServerEnvironment => field ??= LibpqEnvironment.Current with
+    {
+        WorkingDirectory = _options.DataDirectory,
+        Home = (Directory.Exists(_options.DataDirectory) ? OsAccount.ToActAs(_options.DataDirectory)?.Home : null) ?? LibpqEnvironment.Current.Home,
+    };
+
     private ConnectionInfo Superuser => _replication.WithUser(_options.User).With("dbname", _options.Database);
 
     /// <summary>
@@ -181,7 +188,7 @@ internal sealed class UpstreamLink
             ["PGPASSWORD"] = PasswordOf(info),
             ["PGOPTIONS"] = OwnSession.Options,
         };
-        if (_options.Proof.RequiredOf(info) is { } required)
+        if (_options.Proof.RequiredOf(info, ServerEnvironment) is { } required)
         {
             // As a variable, which versions before 16 pass over; they would refuse the keyword.
             environment["PGREQUIREAUTH"] = required;
@@ -207,9 +214,7 @@ internal sealed class UpstreamLink
             Port = Upstream.Port,
             Username = info["user"],
             Password = PasswordOf(info) ?? PasswordFile.Lookup(info["passfile"], Upstream.Host, Upstream.Port, database, info["user"] ?? ""),
-
-            // The driver's own reader throws at lines that libpq skips.
-            Passfile = "/dev/null",
+            Passfile = PasswordFile.None,
             Database = database,
             ApplicationName = PostgresConnection.ApplicationName,
             Options = OwnSession.Options,
@@ -223,7 +228,7 @@ internal sealed class UpstreamLink
             TcpKeepAliveInterval = 2,
             GssEncryptionMode = GssEncryptionMode.Disable,
         };
-        _options.Proof.Apply(info, builder);
+        _options.Proof.Apply(info, ServerEnvironment, builder);
         return builder.ConnectionString + ";Server Compatibility Mode=NoTypeLoading";
     }
 }

@@ -39,7 +39,7 @@ internal sealed class WriteLoad : IAsyncDisposable
         var name = $"pgcluster_write_gap_{Guid.CreateVersion7(time.GetUtcNow()):n}";
         _table = options.Schema is null ? Quote(name) : $"{Quote(options.Schema)}.{Quote(name)}";
 
-        var settings = _uri.ToConnectionString();
+        var settings = _uri.ToLoginSettings();
         settings.Timeout = (int)(_uri.ConnectTimeout ?? options.ConnectTimeout).TotalSeconds;
         settings.CommandTimeout = (int)options.StatementTimeout.TotalSeconds;
 

@@ -17,6 +17,13 @@ internal sealed class ConnectionInfo
 
     internal string? this[string keyword] => _pairs.FindLast(pair => pair.Key == keyword).Value;
 
+    /// <summary>These keywords and values, empty ones included.</summary>
+    internal static ConnectionInfo Of(IEnumerable<(string Keyword, string Value)> pairs) =>
+        new([.. pairs.Select(pair => KeyValuePair.Create(pair.Keyword, pair.Value))]);
+
+    /// <summary>True for a word that could be one of libpq's keywords, and so is safe to repeat in an error.</summary>
+    internal static bool IsKeyword(string word) => word.Length > 0 && word.All(c => char.IsAsciiLetterLower(c) || c == '_');
+
     /// <summary>Reads it; null when it is broken.</summary>
     internal static ConnectionInfo? TryParse(string text)
     {
@@ -127,7 +134,8 @@ internal sealed class ConnectionInfo
         return new ConnectionInfo([.. pairs.Where(p => p.Value.Length > 0).Select(p => KeyValuePair.Create(Uri.UnescapeDataString(p.Keyword), Uri.UnescapeDataString(p.Value)))]);
     }
 
-    private static (string Before, string After) Cut(string text, char at) =>
+    /// <summary>Splits at the first occurrence; without one, the second part is empty.</summary>
+    internal static (string Before, string After) Cut(string text, char at) =>
         text.IndexOf(at, StringComparison.Ordinal) is >= 0 and var index ? (text[..index], text[(index + 1)..]) : (text, "");
 
     private static string Quote(string value) =>

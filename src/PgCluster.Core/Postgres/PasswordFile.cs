@@ -6,23 +6,21 @@ namespace PgCluster.Core.Postgres;
 /// <summary>libpq's password file: host:port:database:user:password a line, * for any, a backslash before a colon or a backslash that is meant.</summary>
 internal static class PasswordFile
 {
-    private const UnixFileMode Others = UnixFileMode.GroupRead | UnixFileMode.GroupWrite | UnixFileMode.GroupExecute
+    internal const UnixFileMode Others = UnixFileMode.GroupRead | UnixFileMode.GroupWrite | UnixFileMode.GroupExecute
         | UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.OtherExecute;
 
     /// <summary>True when others than its owner may read it: libpq leaves such a file alone.</summary>
     internal static bool IsOpenToOthers(string file) => !OperatingSystem.IsWindows() && (File.GetUnixFileMode(file) & Others) != 0;
 
-    /// <summary>Where libpq looks when a connection names no file.</summary>
-    internal static string Default => Environment.GetEnvironmentVariable("PGPASSFILE") is { Length: > 0 } named ? named
-        : OperatingSystem.IsWindows() ? Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.ApplicationData), "postgresql", "pgpass.conf")
-        : Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".pgpass");
+    /// <summary>An empty file for the driver's Passfile. Its own reader throws at lines that libpq skips.</summary>
+    internal static string None => OperatingSystem.IsWindows() ? "NUL" : "/dev/null";
 
     /// <summary>The password that libpq uses when a connection names none: PGPASSWORD, else the file's. The file is read at each call.</summary>
-    /// <param name="file">Null or empty for <see cref="Default"/>.</param>
+    /// <param name="file">Null or empty for <see cref="LibpqEnvironment.PasswordFile"/>.</param>
     internal static string? Lookup(string? file, string host, int port, string database, string user) =>
         Environment.GetEnvironmentVariable("PGPASSWORD") is { Length: > 0 } password
             ? password
-            : Read(file is { Length: > 0 } ? file : Default, host, port, database, user);
+            : Read(file is { Length: > 0 } ? file : LibpqEnvironment.Current.PasswordFile, host, port, database, user);
 
     /// <summary>The password that a file has for a connection; null when it has none or cannot be read. A socket in its usual place is localhost.</summary>
     internal static string? Read(string file, string host, int port, string database, string user)

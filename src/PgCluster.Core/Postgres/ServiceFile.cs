@@ -5,15 +5,17 @@ internal static class ServiceFile
 {
     /// <summary>The settings of a service in the user's file, or else in the system's.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>; repeats no line, which may hold a password.</exception>
-    internal static Dictionary<string, string> Read(string service)
+    internal static Dictionary<string, string> Read(string service, LibpqEnvironment environment)
     {
-        var own = Environment.GetEnvironmentVariable("PGSERVICEFILE") ?? (OperatingSystem.IsWindows()
-            ? Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.ApplicationData), "postgresql", ".pg_service.conf")
-            : Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".pg_service.conf"));
+        var own = environment.Variable("PGSERVICEFILE");
+        if (own is not null && !File.Exists(own))
+        {
+            throw Wrong($"the service file '{own}' that PGSERVICEFILE names does not exist");
+        }
 
         // The system's folder is compiled into libpq: these are Debian's and the RPMs'.
-        string[] folders = Environment.GetEnvironmentVariable("PGSYSCONFDIR") is { } named ? [named] : ["/etc/postgresql-common", "/etc/sysconfig/pgsql"];
-        string[] files = [own, .. folders.Select(folder => Path.Combine(folder, "pg_service.conf"))];
+        string[] folders = environment.Variable("PGSYSCONFDIR") is { } named ? [named] : ["/etc/postgresql-common", "/etc/sysconfig/pgsql"];
+        string[] files = [own ?? environment.ServiceFile, .. folders.Select(folder => Path.Combine(folder, "pg_service.conf"))];
         try
         {
             return files.Where(File.Exists).Select(file => Find(file, service)).FirstOrDefault(found => found is not null)
@@ -31,7 +33,7 @@ internal static class ServiceFile
         var settings = new Dictionary<string, string>();
         foreach (var (index, line) in lines.Skip(1).TakeWhile(l => !l.Item.StartsWith('[')).Where(l => l.Item is not ("" or ['#', ..])))
         {
-            if (line.Split('=', 2) is not [not ("" or "service") and var name, var value] || !name.All(c => char.IsAsciiLetterLower(c) || c == '_'))
+            if (line.Split('=', 2) is not [not "service" and var name, var value] || !ConnectionInfo.IsKeyword(name))
             {
                 throw Wrong($"line {index + 1} of {file} is not keyword=value without blanks, or names another service");
             }

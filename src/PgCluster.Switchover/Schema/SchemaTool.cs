@@ -1,5 +1,4 @@
 using System.Globalization;
-using Npgsql;
 
 namespace PgCluster.Switchover;
 
@@ -91,48 +90,18 @@ internal sealed record SchemaEntry(string Line, int Catalog, uint Oid, string Te
 /// <summary>What libpq programs are told by their environment, which only their own user can read, instead of by arguments, which everybody can.</summary>
 internal static class ClientEnvironment
 {
-    /// <summary>Variables that lead to a database. A user or database that the URI leaves out is libpq's to find, as it was the driver's.</summary>
+    /// <summary>The variables for the connection that the driver makes from the same URI.</summary>
     internal static IReadOnlyDictionary<string, string?> Of(LibpqUri uri, string? options = null)
     {
-        var settings = SwitchoverDatabases.SettingsOf(uri);
-        var environment = new Dictionary<string, string?>
-        {
-            ["PGHOST"] = uri.Lists.Hosts,
-            ["PGPORT"] = uri.Lists.Ports,
-            ["PGSSLMODE"] = settings.SslMode switch
-            {
-                SslMode.VerifyCA => "verify-ca",
-                SslMode.VerifyFull => "verify-full",
-                var mode => mode.ToString().ToLowerInvariant(),
-            },
-            ["PGGSSENCMODE"] = "disable",
-            ["PGAPPNAME"] = "pgcluster-schema",
-            ["PGCONNECT_TIMEOUT"] = Math.Max(1, (int)(uri.ConnectTimeout ?? TimeSpan.FromSeconds(15)).TotalSeconds).ToString(CultureInfo.InvariantCulture),
-            ["LC_MESSAGES"] = "C",
+        var environment = uri.ToVariables();
+        environment["PGOPTIONS"] = options;
+        environment["PGAPPNAME"] = "pgcluster-schema";
+        environment["PGCONNECT_TIMEOUT"] = Invariant($"{SwitchoverDatabases.SettingsOf(uri).Timeout}");
+        environment["LC_MESSAGES"] = "C";
 
-            // Whoever set these for other connections did not mean this one.
-            ["PGHOSTADDR"] = null,
-            ["PGSERVICE"] = null,
-            ["PGOPTIONS"] = options,
-            ["PGTARGETSESSIONATTRS"] = uri.Lists.Wanted,
-            ["PGDATABASE"] = settings.Database,
-        };
-        Add("PGUSER", settings.Username);
-        Add("PGPASSWORD", settings.Password);
-        Add("PGCHANNELBINDING", uri.Binding);
-        Add("PGSSLNEGOTIATION", uri.Negotiation);
-        Add("PGSSLROOTCERT", uri.RootCertificate);
-        Add("PGSSLCERT", settings.SslCertificate);
-        Add("PGSSLKEY", settings.SslKey);
+        // pg_dump would convert the schema to this encoding.
+        environment["PGCLIENTENCODING"] = null;
         return environment;
-
-        void Add(string name, string? value)
-        {
-            if (!string.IsNullOrEmpty(value))
-            {
-                environment[name] = value;
-            }
-        }
     }
 
     /// <summary>The database as an argument: pg_restore does not look for it in the environment.</summary>

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Npgsql;
 
 namespace PgCluster.Switchover;
@@ -49,12 +50,33 @@ internal sealed class SwitchoverDatabases : IAsyncDisposable
         uri.Servers is [var only] ? Task.FromResult(only) : SwitchoverSession.GuardAsync(
             "Finding the primary", () => Sql.OnAsync(database, c => Task.FromResult((c.Host!.Trim('[', ']'), c.Port)), cancellationToken));
 
-    /// <summary>Settings with the password that libpq would find: the driver's own reader gives up at lines of the file that libpq passes over.</summary>
+    /// <summary>The server's system identifier; null when the role may not read it, as on some managed services.</summary>
+    internal static Task<string?> SystemOfAsync(NpgsqlDataSource database, CancellationToken cancellationToken) =>
+        SwitchoverSession.GuardAsync<string?>("Reading the system identifier", async () =>
+        {
+            try
+            {
+                // The function returns a signed number; the control file and etcd have it unsigned.
+                var signed = await Sql.ScalarAsync(database, "SELECT system_identifier::text FROM pg_control_system()", cancellationToken)
+                    .ConfigureAwait(false);
+                return Invariant($"{unchecked((ulong)long.Parse(signed!, CultureInfo.InvariantCulture))}");
+            }
+            catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.InsufficientPrivilege
+                or PostgresErrorCodes.UndefinedFunction or PostgresErrorCodes.FeatureNotSupported)
+            {
+                return null;
+            }
+        });
+
+    /// <summary>The settings of every connection of a move, replication connections included.</summary>
     internal static NpgsqlConnectionStringBuilder SettingsOf(LibpqUri uri)
     {
-        var settings = uri.ToConnectionString();
-        settings.Password = uri.FindPassword();
-        settings.Passfile = OperatingSystem.IsWindows() ? null : "/dev/null";
+        var settings = uri.ToLoginSettings();
+        settings.Timeout = Math.Max(1, (int)(uri.ConnectTimeout ?? TimeSpan.FromSeconds(15)).TotalSeconds);
+
+        // A copy, or a slot that waits for open transactions, takes as long as it takes. Every statement is bounded by its token.
+        settings.CommandTimeout = 0;
+        settings.TcpKeepAlive = true;
         return settings;
     }
 
@@ -66,11 +88,6 @@ internal sealed class SwitchoverDatabases : IAsyncDisposable
     {
         var settings = SettingsOf(uri);
         settings.ApplicationName = applicationName;
-        settings.Timeout = Math.Max(1, (int)(uri.ConnectTimeout ?? TimeSpan.FromSeconds(15)).TotalSeconds);
-
-        // A copy takes as long as it takes; every statement is bounded by its token.
-        settings.CommandTimeout = 0;
-        settings.TcpKeepAlive = true;
         settings.MaxPoolSize = 100;
         settings.ReadBufferSize = 1 << 16;
         settings.Enlist = false;

@@ -46,7 +46,7 @@ public sealed class ConnectionStringTests
             var login = new ClientLogin(text, text, "/" + text);
             var uri = LibpqUri.Parse(ClientConnectionString.Build(ClientDriver.Libpq, Config, login));
             var npgsql = new NpgsqlConnectionStringBuilder(ClientConnectionString.Build(ClientDriver.Npgsql, Config, login));
-            Assert.Equal(login, new ClientLogin(uri.Database!, uri.User, uri.RootCertificate));
+            Assert.Equal(login, new ClientLogin(uri.Database!, uri.User, uri.ToVariables()["PGSSLROOTCERT"]));
             Assert.Equal(login, new ClientLogin(npgsql.Database!, npgsql.Username, npgsql.RootCertificate));
         }).Verify();
 

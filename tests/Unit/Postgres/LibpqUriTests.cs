@@ -33,8 +33,10 @@ public sealed class LibpqUriTests
     {
         var uri = LibpqUri.Parse("postgresql://app@db/shop?sslmode=verify-full&sslrootcert=%2Fca.pem&sslcert=c.pem&sslkey=k.pem&application_name=till%201&connect_timeout=7&password=p%26q");
 
-        var settings = uri.ToConnectionString();
-        Assert.Equal((SslMode.VerifyFull, "/ca.pem", "c.pem", "k.pem", "p&q"), (settings.SslMode, settings.RootCertificate, settings.SslCertificate, settings.SslKey, settings.Password));
+        var variables = uri.ToVariables();
+        Assert.Equal(
+            ("verify-full", "/ca.pem", "c.pem", "k.pem", "p&q"),
+            (variables["PGSSLMODE"], variables["PGSSLROOTCERT"], variables["PGSSLCERT"], variables["PGSSLKEY"], variables["PGPASSWORD"]));
         Assert.Equal(("till 1", TimeSpan.FromSeconds(7)), (uri.ApplicationName, uri.ConnectTimeout));
     }
 
@@ -63,7 +65,9 @@ public sealed class LibpqUriTests
     [InlineData("host=a,b port=1,2,3 password=hidden", "differ in length")]
     [InlineData("host=db;password=hidden", "postgresql://")]
     [InlineData("postgresql://app:hidden@db/shop?connect_timeout=soon", "connect_timeout")]
-    [InlineData("postgresql://app:hidden@db/shop?sslcert=c.pem", "sslkey")]
+    [InlineData("postgresql://app:hidden@db/shop?require_auth=md5,!none", "require_auth")]
+    [InlineData("postgresql://app:hidden@db/shop?require_auth=md5,", "require_auth")]
+    [InlineData("postgresql://app:hidden@db/shop?require_auth=oauth", "oauth")]
     public void What_cannot_be_honoured_is_an_error_that_names_it_and_no_secret(string text, string named)
     {
         var error = Assert.Throws<PgClusterException>(() => LibpqUri.Parse(text));
@@ -95,6 +99,48 @@ public sealed class LibpqUriTests
         Assert.Equal(
             (SslMode.VerifyFull, null, ChannelBinding.Require, SslNegotiation.Direct, "-c a.b=1"),
             (settings.SslMode, settings.RootCertificate, settings.ChannelBinding, settings.SslNegotiation, settings.Options));
+    }
+
+    [Theory]
+    [InlineData("PGSSLCRL", "hidden.pem")]
+    [InlineData("PGSSLCRLDIR", "hidden")]
+    [InlineData("PGREQUIREPEER", "hidden")]
+    [InlineData("PGGSSENCMODE", "require")]
+    [InlineData("PGSSLCERTMODE", "require")]
+    [InlineData("PGSSLMINPROTOCOLVERSION", "TLSv1.3")]
+    [InlineData("PGSSLMAXPROTOCOLVERSION", "TLSv1.2")]
+    [InlineData("PGTARGETSESSIONATTRS", "standby")]
+    [InlineData("PGSSLMODE", "hidden")]
+    [InlineData("PGPORT", "hidden")]
+    public void A_variable_that_cannot_be_honoured_is_refused_by_name(string variable, string value)
+    {
+        var environment = new LibpqEnvironment(name => name == variable ? value : null, "/nonexistent");
+
+        var message = Assert.Throws<PgClusterException>(() => LibpqUri.Parse("postgresql://db/shop", environment)).Message;
+
+        Assert.Contains(variable, message, StringComparison.Ordinal);
+        Assert.DoesNotContain("hidden", message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void What_the_environment_supplied_is_written_down_and_reaches_a_subscription()
+    {
+        var variables = new Dictionary<string, string> { ["PGPORT"] = "6", ["PGSSLMODE"] = "verify-full", ["PGPASSWORD"] = "hidden" };
+
+        var uri = LibpqUri.Parse("postgresql://app@db/shop", new LibpqEnvironment(variables.GetValueOrDefault, "/nonexistent"));
+
+        Assert.Equal("postgresql://app@db:6/shop?sslmode=verify-full", uri.ToUri());
+        Assert.Equal("host='db' port='6' user='app' dbname='shop' application_name='x' sslmode='verify-full'", uri.ToConnectionInfo("x"));
+    }
+
+    [Fact]
+    public void Windows_has_its_files_in_another_place()
+    {
+        var windows = new LibpqEnvironment(_ => null, "AppData", IsWindows: true);
+
+        Assert.Equal(
+            ["AppData/postgresql/pgpass.conf", "AppData/postgresql/.pg_service.conf", "AppData/postgresql/root.crt"],
+            [windows.PasswordFile, windows.ServiceFile, windows.InFolder("root.crt")]);
     }
 
     [Theory]

@@ -1,0 +1,26 @@
+using System.Security.Authentication;
+using Npgsql;
+
+namespace PgCluster.Core.Postgres;
+
+/// <summary>The cause of a driver's error. The driver's own message says only "Exception while reading from stream" and the like.</summary>
+internal static class DriverError
+{
+    /// <summary>One line without a final period.</summary>
+    internal static string Describe(Exception error) => error switch
+    {
+        PostgresException or not NpgsqlException => error.Message,
+        { InnerException: AggregateException each } =>
+            $"none of its hosts answers as a primary: {string.Join("; ", each.InnerExceptions.Select(Describe).Distinct())}",
+        _ when !error.Message.StartsWith("Exception while", StringComparison.Ordinal) => error.Message,
+        { InnerException: TimeoutException } => "the server did not answer in time; check that it is running and not overloaded",
+        { InnerException: AuthenticationException cause } =>
+            $"the TLS handshake failed ({Reason(cause)}); check sslrootcert, and that the server's certificate is valid for the host name",
+        { InnerException: EndOfStreamException } => "the server closed the connection unexpectedly",
+        { InnerException: IOException cause } => $"the connection to the server was lost ({Reason(cause)})",
+        { InnerException: { } cause } => $"{error.Message} ({Reason(cause)})",
+        _ => error.Message,
+    };
+
+    private static string Reason(Exception cause) => cause.GetBaseException().Message.TrimEnd('.');
+}

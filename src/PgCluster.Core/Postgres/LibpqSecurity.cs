@@ -1,0 +1,141 @@
+using Npgsql;
+
+namespace PgCluster.Core.Postgres;
+
+/// <summary>libpq's rules for TLS and for the permitted authentication methods, as settings of the driver, whose own rules differ.</summary>
+internal sealed class LibpqSecurity
+{
+    private const string SystemRoots = "system";
+
+    private static readonly Dictionary<string, SslMode> Modes = new(StringComparer.Ordinal)
+    {
+        ["disable"] = SslMode.Disable, ["allow"] = SslMode.Allow, ["prefer"] = SslMode.Prefer, ["require"] = SslMode.Require,
+        ["verify-ca"] = SslMode.VerifyCA, ["verify-full"] = SslMode.VerifyFull,
+    };
+
+    // The driver has no OAuth, and no word for it.
+    private static readonly Dictionary<string, string?> Methods = new(StringComparer.Ordinal)
+    {
+        ["password"] = "Password", ["md5"] = "MD5", ["gss"] = "GSS", ["sspi"] = "SSPI", ["scram-sha-256"] = "ScramSHA256",
+        ["none"] = "None", ["oauth"] = null,
+    };
+
+    // Debian, Red Hat, SUSE, and macOS and Alpine.
+    private static readonly string[] SystemBundles =
+        ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem"];
+
+    private readonly LibpqParameters _parameters;
+
+    /// <summary>Checks the values. Files are not looked at here: the string may be meant for another host.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: libpq would reject them too.</exception>
+    internal LibpqSecurity(LibpqParameters parameters)
+    {
+        _parameters = parameters;
+        ModeName = parameters.OneOf("sslmode", [.. Modes.Keys]) ?? (UsesSystemRoots ? "verify-full" : null);
+        parameters.OneOf("channel_binding", "disable", "prefer", "require");
+        parameters.OneOf("sslnegotiation", "postgres", "direct");
+        var methods = parameters["require_auth"]?.Split(',') ?? [];
+        var fault = UsesSystemRoots && ModeName != "verify-full" ? $"{parameters.Name("sslrootcert")}=system needs sslmode=verify-full"
+            : parameters["sslnegotiation"] == "direct" && Asked < SslMode.Require
+                ? $"{parameters.Name("sslnegotiation")}=direct needs sslmode=require or more"
+            : !methods.All(m => Methods.ContainsKey(m.StartsWith('!') ? m[1..] : m)) || methods.DistinctBy(m => m[0] == '!').Count() > 1
+                ? $"{parameters.Name("require_auth")} must list some of {string.Join(", ", Methods.Keys)}, either all or none with a '!'"
+            : null;
+        if (fault is not null)
+        {
+            throw LibpqParameters.Wrong(fault);
+        }
+    }
+
+    /// <summary>sslmode; null when nothing sets it.</summary>
+    internal string? ModeName { get; }
+
+    /// <summary>The mode in effect: with a root certificate file, <c>require</c> means <c>verify-ca</c>.</summary>
+    internal SslMode Mode => Asked == SslMode.Require && File.Exists(RootFile) ? SslMode.VerifyCA : Asked;
+
+    /// <summary>True when the server's certificate is checked.</summary>
+    internal bool Verifies => Mode >= SslMode.VerifyCA;
+
+    private SslMode Asked => Modes[ModeName ?? "prefer"];
+
+    private bool UsesSystemRoots => _parameters["sslrootcert"] == SystemRoots;
+
+    private string RootFile => PathOf("sslrootcert", "root.crt");
+
+    private string CertificateFile => PathOf("sslcert", "postgresql.crt");
+
+    private string KeyFile => PathOf("sslkey", "postgresql.key");
+
+    // libpq treats a certificate file that does not exist as no certificate.
+    private bool HasCertificate => _parameters["sslcertmode"] != "disable" && File.Exists(CertificateFile);
+
+    // Where libpq wants sslrootcert=system, earlier versions accepted verify-full alone. It is as safe: the host name is checked.
+    private bool TrustsSystem => UsesSystemRoots || (Asked == SslMode.VerifyFull && _parameters["sslrootcert"] is null && !File.Exists(RootFile));
+
+    /// <summary>require_auth in the driver's words. SSPI stands in for a list of OAuth alone, which must not become empty.</summary>
+    internal static string? ToDriverMethods(string? methods)
+    {
+        var known = methods?.Split(',').Where(m => Methods[m.TrimStart('!')] is not null)
+            .Select(m => (m[0] == '!' ? "!" : "") + Methods[m.TrimStart('!')]).ToArray();
+        return known is null ? null : known.Length > 0 ? string.Join(',', known) : methods![0] == '!' ? "!SSPI" : "SSPI";
+    }
+
+    /// <summary>Why libpq would not connect with the files as they are now, or why the driver cannot do the same; null when it can.</summary>
+    internal string? FindObstacle()
+    {
+        var environment = _parameters.Environment;
+        if (Verifies && !TrustsSystem && !File.Exists(RootFile))
+        {
+            return $"{_parameters.Name("sslmode")} verifies the server, but the root certificate file {RootFile} does not exist; "
+                + "name the CA's file with sslrootcert, or use sslrootcert=system for a public CA";
+        }
+
+        if (Verifies && !UsesSystemRoots && File.Exists(environment.InFolder("root.crl")))
+        {
+            return $"the certificate revocation list {environment.InFolder("root.crl")} cannot be checked; move it away to connect without it";
+        }
+
+        if (Mode != SslMode.Disable && !HasCertificate && DriverDefault("PGSSLCERT", "postgresql.crt") is { } other)
+        {
+            return $"the connection is to use no client certificate, but the driver would load {other}; unset PGSSLCERT or move the file away";
+        }
+
+        if (Verifies && TrustsSystem && DriverDefault("PGSSLROOTCERT", "root.crt") is not null && SystemBundle() is null)
+        {
+            return "sslrootcert=system works here only in the URI, while PGSSLROOTCERT is not set and libpq's root.crt does not exist";
+        }
+
+        // libpq permits group access to a key that root owns. The owner is not checked here.
+        return Mode < SslMode.Require || !HasCertificate ? null
+            : !File.Exists(KeyFile) ? $"the client certificate {CertificateFile} has no private key file {KeyFile}; name it with sslkey"
+            : (environment.SharedAccess(KeyFile) & ~UnixFileMode.GroupRead) != 0
+                ? $"the private key file {KeyFile} has group or world access; run chmod 600 on it"
+            : null;
+    }
+
+    /// <summary>Sets everything explicitly: for a missing setting the driver reads the environment by rules of its own.</summary>
+    /// <param name="settings">Its SslMode stays when nothing sets sslmode.</param>
+    internal void Apply(NpgsqlConnectionStringBuilder settings)
+    {
+        settings.SslMode = ModeName is null ? settings.SslMode : Mode;
+        settings.RootCertificate = TrustsSystem ? (DriverDefault("PGSSLROOTCERT", "root.crt") is null ? null : SystemBundle())
+            : Verifies || _parameters["sslrootcert"] is not null ? RootFile
+            : null;
+        (settings.SslCertificate, settings.SslKey) = HasCertificate ? (CertificateFile, KeyFile) : (null, null);
+        settings.SslPassword = _parameters["sslpassword"];
+        settings.SslNegotiation = _parameters["sslnegotiation"] == "direct" ? SslNegotiation.Direct : SslNegotiation.Postgres;
+        settings.ChannelBinding = Enum.Parse<ChannelBinding>(_parameters["channel_binding"] ?? "prefer", ignoreCase: true);
+        settings.RequireAuth = ToDriverMethods(_parameters["require_auth"]);
+        settings.GssEncryptionMode = GssEncryptionMode.Disable;
+    }
+
+    /// <summary>The file that the driver uses when its setting is missing. It always reads this process's environment.</summary>
+    private static string? DriverDefault(string variable, string file) => Environment.GetEnvironmentVariable(variable)
+        ?? (LibpqEnvironment.Current.InFolder(file) is var path && File.Exists(path) ? path : null);
+
+    private string? SystemBundle() => SystemBundles.Prepend(_parameters.Environment.Variable("SSL_CERT_FILE")).FirstOrDefault(File.Exists);
+
+    private string PathOf(string keyword, string defaultFile) => _parameters[keyword] is { } named
+        ? Path.Combine(_parameters.Environment.WorkingDirectory, named)
+        : _parameters.Environment.InFolder(defaultFile);
+}
