@@ -13,7 +13,6 @@ using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Readiness;
 using PgCluster.Engine.State;
-using PgCluster.Engine.Switchover;
 using PgCluster.Engine.Synchronous;
 using PgCluster.Engine.Topology;
 
@@ -71,6 +70,13 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
             var password = PasswordFile.Find(SecretFile.ReadLinesOrNone(_file.Postgres.PasswordFile), pooler.Host, pooler.Port, _file.Postgres.Database, _file.Postgres.User);
             return $"postgresql://{Uri.EscapeDataString(_file.Postgres.User)}{(password is null ? "" : ":" + Uri.EscapeDataString(password))}@{new PrimaryAddress(pooler.Host, pooler.Port).ToHostAndPort()}/{Uri.EscapeDataString(_file.Postgres.Database)}";
         }
+    }
+
+    /// <summary><see cref="ClientUri"/> by the current members: a removed node's pooler may still be in the configuration file.</summary>
+    public async Task<string> GetClientUriAsync(CancellationToken cancellationToken)
+    {
+        await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
+        return ClientUri;
     }
 
     /// <summary>Opens a cluster. Asks nobody: what does not answer shows in the calls.</summary>
@@ -221,23 +227,6 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     public async Task<NodeSuspension?> ResumeNodeAsync(string node, string actor, CancellationToken cancellationToken) =>
         await NodeSuspensions.ResumeAsync((await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Scope, Named(node), actor, cancellationToken).ConfigureAwait(false);
 
-    /// <summary>
-    /// The clients' way through this cluster's poolers, to lead it to another database or back. Nothing happens before it is prepared.
-    /// </summary>
-    /// <param name="runId">The switchover: what its pointer in the source database carries.</param>
-    /// <param name="host">Host of the other database, as the poolers reach it.</param>
-    /// <param name="port">Its TCP port.</param>
-    /// <param name="database">The other database.</param>
-    /// <param name="sourceDatabase">The database of this cluster.</param>
-    /// <param name="holder">user@host of who asks.</param>
-    /// <param name="back">True to lead clients from the other database back to this cluster's primary.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
-    public IClientRoute OpenRoute(Guid runId, string host, int port, string database, string sourceDatabase, string holder, bool back = false) =>
-        OpenRoute(new Redirect(runId, RedirectState.Pending, host, port, database, sourceDatabase), holder, back, source: null, sameServer: false);
-
-    internal IClientRoute OpenRoute(Redirect redirect, string holder, bool back, PrimaryAddress? source, bool sameServer) =>
-        new PoolerRoute(_store, _sites.Last.Peers, _sites.Last.Config, _time, redirect, holder, back) { Source = source, SameServer = sameServer };
-
     /// <summary>The suspension that holds and that another one, or its end, would take the place of; null when none does.</summary>
     /// <param name="actor">user@host of who asks.</param>
     /// <param name="force">Whether it may be somebody else's.</param>
@@ -331,7 +320,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <param name="warn">Told, once each, when etcd or the servers cannot be asked from here; null for nobody.</param>
     public async IAsyncEnumerable<PrimaryChange> WatchPrimaryAsync(Action<string>? warn, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        var site = _sites.Last;
+        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
         await foreach (var change in new PrimaryWatch(_store, site.Servers, _file, site.Config, _time).ReadAsync(warn ?? (static _ => { }), cancellationToken).ConfigureAwait(false))
         {
             yield return change;

@@ -294,15 +294,9 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         var links = await way.LinksAsync(from, definition, cancellationToken).ConfigureAwait(false);
 
         // The redirect names the database that is not the cluster's own, whichever way the run goes.
-        var (own, other) = (_away.Databases.SourceUri, _away.Databases.TargetUri);
-        var here = await SwitchoverDatabases.ServerOfAsync(own, _away.Databases.Source, cancellationToken).ConfigureAwait(false);
-        var there = await SwitchoverDatabases.ServerOfAsync(other, _away.Databases.Target, cancellationToken).ConfigureAwait(false);
-        var route = cluster?.OpenRoute(
-            new Redirect(links.RunId, RedirectState.Pending, there.Host, there.Port, other.Database ?? other.User ?? "", own.Database ?? own.User ?? "")
-            {
-                Servers = other.Servers.Count > 1 ? other.Addresses : null,
-            },
-            actor, way.IsHome, new PrimaryAddress(here.Host, here.Port), await way.Databases.AreOnOneServerAsync(cancellationToken).ConfigureAwait(false));
+        var route = cluster is null
+            ? null
+            : await cluster.OpenRouteAsync(links.RunId, _away.Databases, actor, way.IsHome, cancellationToken).ConfigureAwait(false);
         var site = new SwitchoverSite(way.Databases, catalog, definition with { Options = Redact(options), TargetId = to.DbId }, _limits, links.RunId, _time);
         var engine = way.NewEngine(definition.Engine, catalog, options, links, site);
         return new MoveParts(links.RunId, site, engine, way.NewLeader(from, to), route, cluster is null ? null : cluster.RecordAsync);
@@ -360,8 +354,8 @@ internal sealed class SwitchoverClient : IAsyncDisposable
     {
         SourceUri = LibpqUri.Parse(options.SourceUri).ToUri(),
         TargetUri = LibpqUri.Parse(options.TargetUri).ToUri(),
-        SourceUriForTarget = options.SourceUriForTarget is { } source ? LibpqUri.Parse(source).ToUri() : null,
-        TargetUriForSource = options.TargetUriForSource is { } target ? LibpqUri.Parse(target).ToUri() : null,
+        SourceUriForTarget = options.SourceUriForTarget is { } source ? LibpqUri.ParseForServer(source).ToUri() : null,
+        TargetUriForSource = options.TargetUriForSource is { } target ? LibpqUri.ParseForServer(target).ToUri() : null,
     };
 
     private bool IsOwn(string applicationName) => ConnectionTag.TryParse(applicationName, ConnectionTag.DefaultProduct, out _)?.Id == _node;

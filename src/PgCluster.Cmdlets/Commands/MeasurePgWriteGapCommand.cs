@@ -32,7 +32,7 @@ public sealed class MeasurePgWriteGapCommand : ClusterCmdlet
     /// <inheritdoc/>
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
-        var uri = Uri ?? Cluster.ClientUri;
+        var uri = Uri ?? await Cluster.GetClientUriAsync(cancellationToken);
         pipeline.Verbose($"Starting {Writers} writers.");
         var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = uri, Writers = Writers }, cancellationToken);
         try

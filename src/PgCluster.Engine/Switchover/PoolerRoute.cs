@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Membership;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Store;
@@ -38,7 +39,7 @@ internal sealed class PoolerRoute : IClientRoute
     /// <summary>Makes a route; nothing happens before <see cref="PrepareAsync"/>.</summary>
     /// <param name="store">The cluster's store.</param>
     /// <param name="peers">The way to its keepers.</param>
-    /// <param name="config">The cluster; its failover budgets bound the stop.</param>
+    /// <param name="config">The cluster as its file has it; the members in the store are laid over it.</param>
     /// <param name="redirect">Where to; on the way back, where clients are led now. Its state does not count.</param>
     /// <param name="holder">user@host of who asks.</param>
     /// <param name="back">True for the way back to the cluster's primary.</param>
@@ -65,11 +66,8 @@ internal sealed class PoolerRoute : IClientRoute
 
     public CancellationToken StopLost => _stopLost.Token;
 
-    /// <summary>The server that clients leave; null when it is not known. Clients that were led away from the cluster are led on only from there.</summary>
-    public PrimaryAddress? Source { get; init; }
-
-    /// <summary>True when both databases are on one server, by whatever addresses.</summary>
-    public bool SameServer { get; init; }
+    /// <summary>What is known of the two servers.</summary>
+    public MoveServers Servers { get; init; } = new();
 
     private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("prepare comes first");
 
@@ -83,7 +81,8 @@ internal sealed class PoolerRoute : IClientRoute
             _keys.Lock,
             new LockHolder(_holder, _back ? $"switchover back from {_redirect}" : $"switchover of {_redirect.SourceDatabase} to {_redirect}"),
             _config.Failover.LockTtl, _config.Failover.LockTimeout, cancellationToken).ConfigureAwait(false);
-        _poolers = await PoolerGroup.FindAsync(_store, _peers, _config, cancellationToken).ConfigureAwait(false);
+        var current = MemberOverlay.Apply(_config, await Members.ReadAsync(_store, cancellationToken).ConfigureAwait(false));
+        _poolers = await PoolerGroup.FindAsync(_store, _peers, current, cancellationToken).ConfigureAwait(false);
         if (_poolers.Names.Count == 0)
         {
             throw new PgClusterException(Reason.PoolerNotFound, $"cluster {_config.Name} has no pooler that its clients could be led by");
@@ -108,11 +107,8 @@ internal sealed class PoolerRoute : IClientRoute
                 throw new PgClusterException(Reason.PreflightFailed, $"the clients of {_config.Name} have left it already: they are led to {Now(entry)}");
             }
 
-            _redirect = _redirect with
-            {
-                Before = before is null ? null : before with { Before = null },
-                InCluster = _redirect.IsAmong(_config.Nodes) || (SameServer && before is not { InCluster: false }),
-            };
+            var identity = await _store.GetAsync(StoreKeys.Cluster, cancellationToken).ConfigureAwait(false);
+            _redirect = RouteRule.Decide(_redirect, before, Servers, current, ClusterIdentity.FromJson(identity?.Value)?.SystemIdentifier);
         }
 
         await AtOnce.EachAsync(_poolers.Names, async name =>
@@ -193,15 +189,14 @@ internal sealed class PoolerRoute : IClientRoute
         {
             var revision = await RedirectRecord.ActivateAsync(_store, _redirect, cancellationToken).ConfigureAwait(false);
             var there = _redirect.Target with { Address = await ServerOfAsync(_redirect, cancellationToken).ConfigureAwait(false) };
-            await Poolers.ConfirmTargetAsync(Poolers.Names, there, cancellationToken).ConfigureAwait(false);
-            return string.Create(CultureInfo.InvariantCulture, $"{Poolers.Names.Count} poolers lead to {_redirect} since revision {revision}");
+            var confirmed = await ConfirmAsync(there, _redirect.InCluster, cancellationToken).ConfigureAwait(false);
+            return string.Create(CultureInfo.InvariantCulture, $"{confirmed} since revision {revision}");
         }
 
         await RedirectRecord.RemoveAsync(_store, _standing!.RunId, _standing.State, cancellationToken).ConfigureAwait(false);
         var server = await ServerOfAsync(_standing.Before, cancellationToken).ConfigureAwait(false);
         var target = new PoolerTarget(server, _standing.Before?.Database, _redirect.Database == _redirect.SourceDatabase ? null : _redirect.Database);
-        await Poolers.ConfirmTargetAsync(Poolers.Names, target, cancellationToken).ConfigureAwait(false);
-        return $"{Poolers.Names.Count} poolers lead to {(_standing.Before is null ? "the primary, " : "")}{target}";
+        return await ConfirmAsync(target, _standing.Before is not { InCluster: false }, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Takes back what was announced and not switched, resumes every pooler and gives the lock back; tries all of it whatever fails.</summary>
@@ -248,7 +243,23 @@ internal sealed class PoolerRoute : IClientRoute
         var active => $"{active} by run {active.RunId}",
     };
 
-    private bool IsSource(Redirect standing) => standing.Database == _redirect.SourceDatabase && (standing.InCluster || standing.Target.Address == Source);
+    private bool IsSource(Redirect standing) =>
+        standing.Database == _redirect.SourceDatabase && (standing.InCluster || standing.Target.Address == Servers.Source);
+
+    /// <summary>Waits until every pooler reports that server, and returns what they reported.</summary>
+    private async Task<string> ConfirmAsync(PoolerTarget target, bool isPrimary, CancellationToken cancellationToken)
+    {
+        var silent = await Poolers.ConfirmTargetAsync(Poolers.Names, target, cancellationToken).ConfigureAwait(false);
+        var confirmed = Poolers.Names.Except(silent).ToArray();
+        var subject = confirmed switch
+        {
+            [] => "no pooler is known to point",
+            [var only] => $"pooler {only} points",
+            _ => $"poolers {string.Join(", ", confirmed)} point",
+        };
+        return $"{subject} to {target}{(isPrimary ? " (the primary)" : "")}"
+            + (silent.Count > 0 ? $"; not confirmed by {string.Join(", ", silent)}" : "");
+    }
 
     /// <summary>The server that poolers lead to under a redirect, or under none.</summary>
     private async Task<PrimaryAddress> ServerOfAsync(Redirect? redirect, CancellationToken cancellationToken) =>

@@ -22,6 +22,9 @@ internal sealed record Redirect(Guid RunId, RedirectState State, string Host, in
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool InCluster { get; init; }
 
+    /// <summary>The system identifier of the other database's server; null when it could not be read, and from earlier versions.</summary>
+    public string? SystemIdentifier { get; init; }
+
     /// <summary>The servers of another cluster as host:port,host:port: host and port are kept at its primary. Null for one address.</summary>
     public string? Servers { get; init; }
 
@@ -52,8 +55,9 @@ internal sealed record Redirect(Guid RunId, RedirectState State, string Host, in
         : writable is [var only] ? this with { Host = only.Host, Port = only.Port, NoPrimary = false }
         : this with { NoPrimary = true };
 
-    /// <summary>Whether its address is that of one of the nodes.</summary>
-    internal bool IsAmong(IEnumerable<NodeConfig> nodes) => nodes.Any(n => n.Port == Port && string.Equals(n.Host, Host, StringComparison.OrdinalIgnoreCase));
+    /// <summary>The node that has its address; null when none has.</summary>
+    internal NodeConfig? NodeAt(IEnumerable<NodeConfig> nodes) =>
+        nodes.FirstOrDefault(n => n.Port == Port && string.Equals(n.Host, Host, StringComparison.OrdinalIgnoreCase));
 
     /// <summary>As JSON, as it stands in the store.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.Redirect);

@@ -51,7 +51,8 @@ internal sealed partial class RedirectSettler(
     {
         var entry = await store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false);
         var standing = Redirect.FromJson(entry?.Value);
-        if (!locked && standing is { State: RedirectState.Active, InCluster: false } && standing.IsAmong(nodes ?? []))
+        if (!locked && standing is { State: RedirectState.Active, InCluster: false, SystemIdentifier: null }
+            && standing.NodeAt(nodes ?? []) is not null)
         {
             // Earlier versions wrote the address alone, with which clients would stay after a failover.
             await store.CommitAsync(

@@ -26,7 +26,8 @@ public sealed class MoveInClusterTests(ClusterLab lab) : IClassFixture<ClusterLa
         await MoveAsync("app", Second);
 
         // As the first release wrote it.
-        await lab.Store.CommitAsync([], [new StoreOperation.Put(StoreKeys.Redirect, (await RedirectAsync() with { Host = "127.0.0.1", InCluster = false }).ToJson())], Token);
+        var old = await RedirectAsync() with { Host = "127.0.0.1", InCluster = false, SystemIdentifier = null };
+        await lab.Store.CommitAsync([], [new StoreOperation.Put(StoreKeys.Redirect, old.ToJson())], Token);
         await Poll.UntilAsync("the primary's agent has brought the redirect up to date", async () => (await RedirectAsync()).InCluster);
         await FailOverAsync();
         Assert.Equal($"{Second} 1", await WriteAsync());

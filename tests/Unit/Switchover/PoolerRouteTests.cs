@@ -38,6 +38,7 @@ public sealed class PoolerRouteTests : IAsyncDisposable
         _peers.Pooler("app", Arg.Any<string>()).Returns(_keeper);
         _keeper.GetAsync(default).ReturnsForAnyArgs(new PoolerInfo { Cluster = "test", Name = "app", Host = "127.0.0.1", Port = 6432, State = PoolerState.Active });
         _store.AcquireLockAsync(default!, default!, default, default, default).ReturnsForAnyArgs(_lock);
+        _store.ListAsync(StoreKeys.Members, Arg.Any<CancellationToken>()).Returns(new StoreRange([], 9));
         _store.ListAsync(StoreKeys.Poolers, Arg.Any<CancellationToken>()).Returns(new StoreRange([], 9));
         _store.ListAsync(StoreKeys.Proxies, Arg.Any<CancellationToken>()).Returns(_ => new StoreRange(
             [
