@@ -26,6 +26,7 @@ public sealed class ExportPgClusterReportCommand : ClusterCmdlet
 
     /// <summary>Report this month of the history; any day of it will do.</summary>
     [Parameter]
+    [Month]
     public DateTime? Month { get; set; }
 
     /// <summary>Overwrite the file when it is there.</summary>
