@@ -25,6 +25,9 @@ internal static class Checkup
     // Of what etcd may keep: from there on somebody has to do something.
     private const double NearlyFull = 0.8;
 
+    // etcd's default quota. Most versions do not report theirs; a database that is larger and not full has a higher one.
+    private const long DefaultQuota = 2L << 30;
+
     /// <summary>Every check.</summary>
     public static IReadOnlyList<PreflightCheck> Run(CheckupFacts facts) =>
     [
@@ -63,6 +66,16 @@ internal static class Checkup
         {
             yield return new("StoreSpace", CheckStatus.Warning, string.Create(CultureInfo.InvariantCulture, $"{endpoint.Endpoint} has {endpoint.Size >> 20} MiB of the {endpoint.Quota >> 20} MiB that it may have"),
                 "run etcd with --auto-compaction-retention, and defragment it: when it is full it takes no more writes", Reason.StoreFull);
+        }
+
+        foreach (var endpoint in store.Endpoints.Where(e => e is { IsFull: false, Quota: 0, Size: <= DefaultQuota }
+            && e.Size > DefaultQuota * NearlyFull))
+        {
+            yield return new("StoreSpace", CheckStatus.Warning,
+                string.Create(CultureInfo.InvariantCulture,
+                    $"{endpoint.Endpoint} has {endpoint.Size >> 20} MiB; its quota is unknown, and 2048 MiB by default"),
+                "unless --quota-backend-bytes is higher, compact and defragment etcd: at its quota it refuses all writes",
+                Reason.StoreFull);
         }
 
         foreach (var endpoint in store.Endpoints.Where(e => !e.Healthy))

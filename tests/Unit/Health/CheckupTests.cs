@@ -58,6 +58,7 @@ public sealed class CheckupTests
         { "StoreEndpoint", CheckStatus.Warning, Sound with { View = View with { Store = View.Store with { Endpoints = [new("http://a", false, false, "", "gone")] } } } },
         { "StoreEndpoint", CheckStatus.Warning, WithMember(View.Store.Endpoints[1] with { IsLearner = true }) },
         { "StoreSpace", CheckStatus.Warning, WithMember(View.Store.Endpoints[1] with { Size = 81 << 20, Quota = 100 << 20 }) },
+        { "StoreSpace", CheckStatus.Warning, WithMember(View.Store.Endpoints[1] with { Size = 1700 << 20, Quota = 0 }) },
         { "Collations", CheckStatus.Failed, WithNodes(View.Nodes[0], View.Nodes[1] with { Postgres = View.Nodes[1].Postgres! with { OtherCollations = ["shop"] } }) },
         { "AgentAnswers", CheckStatus.Failed, WithNodes(View.Nodes[0], View.Nodes[1] with { Postgres = null }) },
         { "NodeAddress", CheckStatus.Warning, WithNodes(View.Nodes[0], View.Nodes[1] with { Address = "elsewhere:5432" }) },
