@@ -18,6 +18,18 @@ public sealed record ClusterEvent
     /// <summary>Id of the operation; null when it belongs to none.</summary>
     public string? Operation { get; init; }
 
+    /// <summary>The <see cref="OperationReport.Kind"/> of an operation that ended; null for everything else.</summary>
+    public string? OperationKind { get; init; }
+
+    /// <summary>The primary before an operation or an unplanned failover; null when there was none, and for other events.</summary>
+    public string? OldPrimary { get; init; }
+
+    /// <summary>The fault or unsafe state that it reports, such as UnplannedFailover or CommitsBlocked; null for other events.</summary>
+    public string? Condition { get; init; }
+
+    /// <summary>False when a lasting <see cref="Condition"/> begins, true when it ends; null for everything else.</summary>
+    public bool? Resolved { get; init; }
+
     /// <summary>How an operation ended; null for everything else.</summary>
     public OperationOutcome? Outcome { get; init; }
 

@@ -5,20 +5,31 @@ using PgCluster.Adapters.Notifications;
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Notifications;
+using PgCluster.Engine.Topology;
 
 namespace PgCluster.Agent.Hosting;
 
 /// <summary>Runs the notifier for as long as the agent lives, also while that begins anew with other nodes. It has a connection to etcd of its own, apart from the leader's lease.</summary>
 internal static class NotifierHost
 {
+    /// <summary>The figures of this process's receivers; none when it has no receiver.</summary>
+    public static IReadOnlyList<NotificationCounts> Counts { get; private set; } = [];
+
     public static async Task<int> BesideAsync(ClusterConfig config, string node, Func<Task<int>> agent)
     {
         var time = TimeProvider.System;
         using var logs = Daemon.CreateLogs();
         var store = new EtcdStore(StoreOptions.From(config), time, NullLogger<EtcdStore>.Instance);
         await using var _ = store.ConfigureAwait(false);
+        var sites = new ClusterSites(config, store, time);
+        await using var __ = sites.ConfigureAwait(false);
+        var notifier = new Notifier(node, config, store, new NotificationSender(time), time, logs.CreateLogger<Notifier>())
+        {
+            Safety = new(node, store, MembersAsync, time),
+        };
+        Counts = notifier.Counts;
         using var stop = new CancellationTokenSource();
-        var telling = new Notifier(node, config, store, new NotificationSender(time), time, logs.CreateLogger<Notifier>()).RunAsync(stop.Token);
+        var telling = notifier.RunAsync(stop.Token);
         try
         {
             return await agent().ConfigureAwait(false);
@@ -27,6 +38,12 @@ internal static class NotifierHost
         {
             await stop.CancelAsync().ConfigureAwait(false);
             await telling.ConfigureAwait(false);
+        }
+
+        async Task<(ClusterConfig, IClusterPeers)> MembersAsync(CancellationToken cancellationToken)
+        {
+            var site = await sites.NowAsync(cancellationToken).ConfigureAwait(false);
+            return (site.Config, site.Peers);
         }
     }
 }

@@ -13,6 +13,7 @@ internal static class ConfigRenderer
         "tls.operators", "tls.data_loss_operators", "postgres.ca_file", "postgres.authentication", "agent.pgcm_clients", "rejoin.logical_slots", "poolers.ca_file",
         "rejoin.keep_wal_limit", "rejoin.external_slots", "failover.max_data_loss",
         "nodes.config_file", "postgres.allow_from",
+        "notifications.implicit_tls", "notifications.helo_name", "notifications.ca_file", "poolers.http",
     ];
 
     /// <summary>Writes every option.</summary>

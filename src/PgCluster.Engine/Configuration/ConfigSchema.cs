@@ -267,6 +267,7 @@ internal static class ConfigSchema
                 "Name of the PostgreSQL node it stands beside; empty on an application host." },
             { "keeper", Address, p => p.Keeper, (p, v) => p with { Keeper = v }, "Where the process listens that keeps its pauses.",
                 Fallback.From("the agent of its node") },
+            { "http", OptionalAddress, p => p.Http, (p, v) => p with { Http = v }, "Where its proxy serves /metrics; empty for nowhere." },
             { "user", NonEmptyText, p => p.User, (p, v) => p with { User = v }, "Role of the admin console." },
             { "password_file", OptionalPath, p => p.PasswordFile, (p, v) => p with { PasswordFile = v },
                 "File with that role's password; empty for none." },

@@ -55,6 +55,18 @@ internal sealed record NotificationConfig
     /// <summary>False to talk to the mail server in clear text.</summary>
     public bool Starttls { get; init; } = true;
 
+    /// <summary>True to begin with TLS instead of STARTTLS.</summary>
+    public bool ImplicitTls { get; init; }
+
+    /// <summary>Port 465 is reserved for implicit TLS.</summary>
+    internal bool UsesImplicitTls => ImplicitTls || Server?.Port == 465;
+
+    /// <summary>The name sent with EHLO; empty for the host's full name.</summary>
+    public string HeloName { get; init; } = "";
+
+    /// <summary>PEM file with the only CAs that are trusted; empty for those of the host.</summary>
+    public string CaFile { get; init; } = "";
+
     /// <summary>The sender's address.</summary>
     public string From { get; init; } = "";
 
@@ -84,12 +96,18 @@ internal sealed record NotificationConfig
             { "events", events, n => n.Events, (n, v) => n with { Events = v }, "The kinds of events it gets, as Watch-PgCluster names them." },
             { "nodes", nodes, n => n.Nodes, (n, v) => n with { Nodes = v }, "Leaves out events about other nodes than these; empty for all." },
             { "only_problems", TrueOrFalse, n => n.OnlyProblems, (n, v) => n with { OnlyProblems = v },
-                "True for nothing but a lost leader or primary, an unhealthy node, and an operation that did not succeed." },
+                "True for problems only: automatic failovers, crashes, unsafe states, unhealthy nodes and failed operations." },
             { "timeout", Duration(), n => n.Timeout, (n, v) => n with { Timeout = v }, "How long one attempt may take." },
             { "url_file", urlFile, n => n.UrlFile, (n, v) => n with { UrlFile = v }, "File with the URL, for webhook, slack and teams." },
             { "command", CommandLine, n => n.Command, (n, v) => n with { Command = v }, "The program that reads the event as JSON from standard input." },
             { "server", OptionalAddress, n => n.Server, (n, v) => n with { Server = v }, "The mail server." },
             { "starttls", TrueOrFalse, n => n.Starttls, (n, v) => n with { Starttls = v }, "False to talk to the mail server in clear text." },
+            { "implicit_tls", TrueOrFalse, n => n.ImplicitTls, (n, v) => n with { ImplicitTls = v },
+                "True to begin with TLS instead of STARTTLS. Port 465 always does." },
+            { "helo_name", Text, n => n.HeloName, (n, v) => n with { HeloName = v },
+                "The name sent with EHLO; empty for the host's full name." },
+            { "ca_file", OptionalPath, n => n.CaFile, (n, v) => n with { CaFile = v },
+                "PEM file with the CA of the mail server or the URL; empty for the host's CAs." },
             { "from", Text, n => n.From, (n, v) => n with { From = v }, "The sender's mail address." },
             { "to", addresses, n => n.To, (n, v) => n with { To = v }, "The recipients' mail addresses." },
             { "user", Text, n => n.User, (n, v) => n with { User = v }, "The login at the mail server; empty for none." },
@@ -107,9 +125,12 @@ internal sealed record NotificationConfig
             (Type == NotificationType.Program && Command.Count == 0, "command", "is missing; expected a program with its arguments"),
             (isMail && Server is null, "server", "is missing; expected host:port of the mail server"),
             (isMail && !MailAddress.TryCreate(From, out _), "from", "is no mail address; expected one such as \"pgcluster@example.org\""),
+            (HeloName.Length > 0 && Uri.CheckHostName(HeloName) == UriHostNameType.Unknown, "helo_name",
+                "is no host name; expected one such as \"db1.example.org\""),
             (isMail && To.Count == 0, "to", "is missing; expected at least one mail address"),
             (isMail && (User.Length > 0) != (PasswordFile.Length > 0), "user", "goes with password_file; expected both or none"),
-            (isMail && User.Length > 0 && !Starttls, "starttls", "is false, so the password would go in clear text; expected true, or no user"),
+            (isMail && User.Length > 0 && !Starttls && !UsesImplicitTls, "starttls",
+                "is false, so the password would go in clear text; expected true, or no user"),
         ];
         return rules.Where(rule => rule.IsBroken).Select(rule => new ConfigViolation([$"{path}.{rule.Key}", $"{path}.type", $"{path}.name"], $"{path}.{rule.Key} {rule.Problem}"));
     }

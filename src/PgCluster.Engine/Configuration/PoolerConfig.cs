@@ -17,6 +17,9 @@ internal sealed record PoolerConfig
     /// <summary>Where the process listens that keeps its pauses. What is loaded without one gets the agent of <see cref="Node"/>.</summary>
     public required HostPort Keeper { get; init; }
 
+    /// <summary>Where its proxy serves /metrics; null for nowhere.</summary>
+    public HostPort? Http { get; init; }
+
     /// <summary>Role of the admin console; one of PgBouncer's admin_users.</summary>
     public string User { get; init; } = "pgbouncer";
 

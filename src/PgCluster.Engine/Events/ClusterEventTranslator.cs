@@ -296,8 +296,13 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         _primary = address;
         if (before != address)
         {
+            // Pacemaker's own failovers leave no entry in the history. A planned one holds the cluster's lock.
+            var isUnplanned = config.Manager == ClusterManager.Pacemaker && before is not null
+                && !_known.Keys.Any(key => key.StartsWith(new StoreKeys(_primaryKey).Lock, StringComparison.Ordinal));
             _out.Add(Event(ClusterEventKind.PrimaryPublished) with
             {
+                Condition = isUnplanned ? ClusterCondition.UnplannedFailover : null,
+                OldPrimary = isUnplanned ? NodeAt(before!) : null,
                 Node = NodeAt(address),
                 Evidence = before is null ? $"the primary is {Named(address)}" : $"the primary is {Named(address)}, before it was {Named(before)}",
             });
@@ -338,6 +343,8 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
     {
         Node = report.Node ?? report.NewPrimary,
         Operation = report.Id,
+        OperationKind = report.Kind,
+        OldPrimary = report.OldPrimary,
         Outcome = report.Outcome,
         Actor = report.Actor.Length > 0 ? report.Actor : null,
         Why = report.Why,

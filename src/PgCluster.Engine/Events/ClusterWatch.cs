@@ -19,6 +19,9 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
     /// <summary>True to go through what happened during a silence, and not straight to how things stand: each event has the same revision for everybody then, up to a gap.</summary>
     public bool SkipsNothing { get; init; }
 
+    /// <summary>Adds an event for each crash of a server; null for none.</summary>
+    public CrashTranslator? Crashes { get; init; }
+
     /// <summary>How the cluster stands, then everything that happens, until cancelled. Read it once.</summary>
     /// <exception cref="PgClusterException">The store does not answer at the beginning.</exception>
     public async IAsyncEnumerable<ClusterEvent> ReadAsync([EnumeratorCancellation] CancellationToken cancellationToken)
@@ -28,6 +31,11 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
         _votes.Replace(Health(everything));
         var watch = await store.WatchAsync("", isPrefix: true, everything.Revision + 1, cancellationToken).ConfigureAwait(false);
         await using var closing = watch.ConfigureAwait(false);
+        foreach (var entry in everything.Entries)
+        {
+            Crashes?.Take(entry, time.GetUtcNow());
+        }
+
         yield return _translator.Begin(everything, time.GetUtcNow());
 
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -56,6 +64,11 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
                     stale |= time.GetElapsedTime(heard) >= config.Health.FailoverTimeout / 2 || change is StoreEvent.Gap;
                     heard = time.GetTimestamp();
                     happened = _translator.Take(change, time.GetUtcNow());
+                    if (change is StoreEvent.Put put && Crashes?.Take(put.Entry, time.GetUtcNow()) is { } crash)
+                    {
+                        happened = [.. happened, crash];
+                    }
+
                     if (change is StoreEvent.Put { Entry.Key: var key } && IsHealth(key) || change is StoreEvent.Delete { Key: var gone } && IsHealth(gone))
                     {
                         _votes.Apply(change);

@@ -12,7 +12,7 @@ internal static class NotificationText
 
     /// <summary>One line.</summary>
     public static string Title(ClusterEvent happened) =>
-        Cut(Line($"[{happened.Cluster}] {(NotificationRule.IsProblem(happened) ? "Problem: " : "")}{(happened.Health is { } health ? $"{happened.Node} is {health}" : happened.Evidence)}"), 150);
+        Cut(Line($"[{happened.Cluster}] {(NotificationRule.IsProblem(happened) ? "Problem: " : "")}{NotificationTitle.Of(happened)}"), 150);
 
     /// <summary>What is sent: plain text for a mail, else JSON.</summary>
     public static string Body(NotificationType type, ClusterEvent happened) => type switch
@@ -27,15 +27,24 @@ internal static class NotificationText
             { "type": "message", "attachments": [ { "contentType": "application/vnd.microsoft.card.adaptive", "content": { "type": "AdaptiveCard", "version": "1.2", "body": [
               {{string.Join(",\n  ", Facts(happened).Split('\n').Select(line => ForTeams(line, "Default")).Prepend(ForTeams(Title(happened), "Bolder")))}} ] } } ] }
             """,
-        _ => JsonSerializer.Serialize(happened, EngineJson.Default.ClusterEvent) + "\n",
+        _ => Json(happened) + "\n",
     };
+
+    private static string Json(ClusterEvent happened)
+    {
+        var json = JsonSerializer.SerializeToNode(happened, EngineJson.Default.ClusterEvent)!;
+        json["title"] = Line(NotificationTitle.Of(happened));
+        json["problem"] = NotificationRule.IsProblem(happened);
+        return json.ToJsonString();
+    }
 
     private static string Facts(ClusterEvent happened)
     {
         (string Name, string? Value)[] facts =
         [
-            ("Event", happened.Kind.ToString()), ("Time", $"{happened.ObservedAt:u}"), ("Node", happened.Node), ("Pooler", happened.Pooler), ("Operation", happened.Operation),
-            ("By", happened.Actor), ("Reason", happened.Why), ("Details", happened.Evidence),
+            ("Event", happened.Condition ?? happened.Kind.ToString()), ("Time", $"{happened.ObservedAt:u}"), ("Node", happened.Node),
+            ("Pooler", happened.Pooler), ("Operation", happened.Operation), ("By", happened.Actor),
+            ("Reason", happened.Why), ("Details", happened.Evidence),
         ];
         return string.Join('\n', facts.Where(f => !string.IsNullOrEmpty(f.Value)).Select(f => Cut(Line($"{f.Name}: {f.Value}"), 1000)));
     }

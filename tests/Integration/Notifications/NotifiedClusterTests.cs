@@ -61,7 +61,7 @@ public sealed class NotifiedClusterTests
         await Poll.UntilAsync("its return is told", () => Health(lost) is [.., "Healthy"]);
         Assert.Equal((1, 1, 1), (Told("LeaderLost", ""), Told("PrimaryPublished", ""), Told("OperationEnded", "takeover")));
         Assert.All(Health(lost).Zip(Health(lost).Skip(1)), pair => Assert.NotEqual(pair.First, pair.Second));
-        Assert.Single(mail.Got, line => line.Contains($"Problem: the lease of {lost}", StringComparison.Ordinal));
+        Assert.Single(mail.Got, line => line.Contains($"Problem: Primary {lost} is lost", StringComparison.Ordinal));
         Assert.Contains(Convert.ToBase64String("s3cret"u8), mail.Got);
 
         await using var source = NpgsqlDataSource.Create(lab.ConnectionString("app"));
@@ -75,7 +75,8 @@ public sealed class NotifiedClusterTests
 
         int Told(string kind, string start) => Events(kind).Count(e => ((string)e["evidence"]!).StartsWith(start, StringComparison.Ordinal));
 
-        string?[] Health(string node) => [.. Events("HealthChanged").Where(e => (string?)e["node"] == node).Select(e => (string?)e["health"])];
+        string?[] Health(string node) =>
+            [.. Events("HealthChanged").Where(e => (string?)e["node"] == node && e["condition"] is null).Select(e => (string?)e["health"])];
 
         string Write(string name, string text)
         {

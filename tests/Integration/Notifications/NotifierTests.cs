@@ -9,7 +9,8 @@ namespace PgCluster.Tests.Integration.Notifications;
 
 public sealed class NotifierTests : IDisposable
 {
-    private static readonly ClusterEvent Happened = new() { Cluster = "shop", Kind = ClusterEventKind.SuspensionBegan, Evidence = "a\r\nBcc: c@example.org\r\n.\r\n$(id)" };
+    private static readonly ClusterEvent Happened =
+        new() { Cluster = "shop", Kind = ClusterEventKind.Current, Evidence = "a\r\nBcc: c@example.org\r\n.\r\n$(id)" };
 
     private readonly string _file = Path.GetTempFileName();
     private readonly NotificationSender _sender = new(TimeProvider.System);
@@ -19,6 +20,8 @@ public sealed class NotifierTests : IDisposable
     private NotificationConfig Hook => new() { Name = "ops", UrlFile = _file, Timeout = Poll.Budget };
 
     public void Dispose() => File.Delete(_file);
+
+    private async Task<string?> ErrorOfAsync(NotificationConfig receiver) => (await _sender.SendAsync(receiver, Happened, Token)).Error;
 
     [Fact]
     public async Task Three_agents_tell_each_event_once_and_in_order_though_the_receiver_fails_at_first()
@@ -69,7 +72,7 @@ public sealed class NotifierTests : IDisposable
         foreach (var (url, said) in new[] { (web.Url, "HTTP 307"), (stranger.Url, "SecureConnectionError"), ("s3cret", "is no https:// URL") })
         {
             await File.WriteAllTextAsync(_file, url, Token);
-            var error = await _sender.SendAsync(Hook, Happened, Token);
+            var error = await ErrorOfAsync(Hook);
             Assert.Contains(said, error, StringComparison.Ordinal);
             Assert.DoesNotContain("s3cret", error, StringComparison.Ordinal);
         }
@@ -84,8 +87,8 @@ public sealed class NotifierTests : IDisposable
         using var server = new MailReceiver();
         var mail = Hook with { Type = NotificationType.Mail, Server = new("127.0.0.1", server.Port), From = "a@example.org", To = ["b@example.org"] };
 
-        Assert.Contains("secure connections", await _sender.SendAsync(mail with { User = "u", PasswordFile = _file }, Happened, Token), StringComparison.Ordinal);
-        Assert.Null(await _sender.SendAsync(mail with { Starttls = false }, Happened, Token));
+        Assert.Contains("STARTTLS", await ErrorOfAsync(mail with { User = "u", PasswordFile = _file }), StringComparison.Ordinal);
+        Assert.Null(await ErrorOfAsync(mail with { Starttls = false }));
 
         Assert.Contains("Subject: [shop] a Bcc: c@example.org . $(id)", server.Got);
         Assert.Equal(["RCPT TO:<b@example.org>"], server.Got.Where(line => line.Split(' ')[0] is "RCPT" or "AUTH" or "Bcc:"));
@@ -97,9 +100,10 @@ public sealed class NotifierTests : IDisposable
     {
         var program = Hook with { Type = NotificationType.Program };
 
-        Assert.Null(await _sender.SendAsync(program with { Command = ["tee", _file] }, Happened, Token));
+        Assert.Null(await ErrorOfAsync(program with { Command = ["tee", _file] }));
         Assert.Equal(Happened.Evidence, (string?)JsonNode.Parse(await File.ReadAllTextAsync(_file, Token))!["evidence"]);
-        Assert.Contains("exit code 1", await _sender.SendAsync(program with { Command = ["false"] }, Happened, Token), StringComparison.Ordinal);
-        Assert.Contains("not done within", await _sender.SendAsync(program with { Command = ["sleep", "600"], Timeout = TimeSpan.FromSeconds(0.1) }, Happened, Token), StringComparison.Ordinal);
+        Assert.Contains("exit code 1", await ErrorOfAsync(program with { Command = ["false"] }), StringComparison.Ordinal);
+        Assert.Contains("not done within",
+            await ErrorOfAsync(program with { Command = ["sleep", "600"], Timeout = TimeSpan.FromSeconds(0.1) }), StringComparison.Ordinal);
     }
 }

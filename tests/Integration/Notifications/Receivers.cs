@@ -62,6 +62,9 @@ internal sealed class WebReceiver : Receiver
     /// <summary>Statuses for the next requests, which are not kept.</summary>
     public ConcurrentQueue<int> Refusals { get; } = new();
 
+    /// <summary>The status, and perhaps headers, with which a body is refused; null to take it.</summary>
+    public Func<string, string?> Refuse { get; set; } = _ => null;
+
     public string Url => $"{(Tls is null ? "http" : "https")}://127.0.0.1:{Port}/s3cret";
 
     protected override async Task TalkAsync(Stream stream)
@@ -78,26 +81,35 @@ internal sealed class WebReceiver : Receiver
             return;
         }
 
-        if (!Refusals.TryDequeue(out var status))
+        var status = Refusals.TryDequeue(out var code) ? $"{code} s3cret" : Refuse(new string(body));
+        if (status is null)
         {
-            status = 200;
             Got.Enqueue(new string(body));
         }
 
-        await SayAsync(reader.BaseStream, $"HTTP/1.1 {status} s3cret\r\nLocation: {Url}\r\nConnection: close\r\n\r\n{Url}");
+        await SayAsync(reader.BaseStream, $"HTTP/1.1 {status ?? "200 s3cret"}\r\nLocation: {Url}\r\nConnection: close\r\n\r\n{Url}");
     }
 }
 
 /// <summary>Keeps every line of the conversation.</summary>
 internal sealed class MailReceiver : Receiver
 {
+    public string Mechanism { get; init; } = "LOGIN";
+
+    public bool IsImplicit { get; init; }
+
+    /// <summary>The answer to a command instead of the usual one; null for the usual one.</summary>
+    public Func<string, string?> Refuse { get; init; } = _ => null;
+
     protected override async Task TalkAsync(Stream stream)
     {
-        if (stream is not SslStream)
-        {
-            await SayAsync(stream, "220 ready");
-        }
+        stream = IsImplicit ? await SecureAsync(stream) : stream;
+        await SayAsync(stream, "220 ready");
+        await AnswerAsync(stream);
+    }
 
+    private async Task AnswerAsync(Stream stream)
+    {
         using var reader = new StreamReader(stream);
         var inMail = false;
         while (await reader.ReadLineAsync() is { } line)
@@ -109,19 +121,21 @@ internal sealed class MailReceiver : Receiver
             }
 
             inMail = line == "DATA";
-            await SayAsync(stream, line.Split(' ')[0] switch
+            await SayAsync(stream, Refuse(line) ?? line.Split(' ')[0] switch
             {
-                "EHLO" => $"250-here\r\n{(Tls is null ? "" : "250-STARTTLS\r\n")}250 AUTH LOGIN",
+                "EHLO" => $"250-here\r\n{(Tls is null ? "" : "250-STARTTLS\r\n")}250 AUTH {Mechanism}",
                 "STARTTLS" => "220 go on",
-                "AUTH" => "334 UGFzc3dvcmQ6",
+                "AUTH" when line == "AUTH LOGIN" => "334 VXNlcm5hbWU6",
+                "AUTH" when Mechanism == "LOGIN" => "334 UGFzc3dvcmQ6",
+                "dQ==" => "334 UGFzc3dvcmQ6",
                 "DATA" => "354 go on",
-                "MAIL" or "RCPT" or "." => "250 ok",
+                "MAIL" or "RCPT" or "RSET" or "." => "250 ok",
                 "QUIT" => "221 bye",
                 _ => "235 welcome",
             });
             if (line == "STARTTLS")
             {
-                await TalkAsync(await SecureAsync(stream));
+                await AnswerAsync(await SecureAsync(stream));
                 return;
             }
         }

@@ -34,7 +34,7 @@ sealed record Room(
         new(Model, Model, [], [], [], [], Outside),
         new(Core, Core, [Model], ["Npgsql"], [], [], ["System.Console"]),
         new(Engine, Engine, [Model, Core], ["Microsoft.Extensions.Logging.Abstractions"], [], [], Outside),
-        new(Adapters, Adapters, [Model, Core, Engine], ["dotnet-etcd", "Google.Protobuf", "Grpc.Net.Client", "Npgsql", "Tomlyn"], ["Grpc.Tools"], [], ["System.Console"]),
+        new(Adapters, Adapters, [Model, Core, Engine], ["dotnet-etcd", "Google.Protobuf", "Grpc.Net.Client", "MailKit", "Npgsql", "Tomlyn"], ["Grpc.Tools"], [], ["System.Console"]),
         new(Client, Client, [Model, Core, Engine, Adapters, Switchover], [], [], [], ["System.Console"]),
         new(Switchover, Switchover, [Model, Core], ["Microsoft.Extensions.Logging.Abstractions", "Npgsql"], [], [], ["System.Console"]),
         new(Handoff, Handoff, [], ["Microsoft.Extensions.Logging.Abstractions"], [], [], ["System.Console"]),
@@ -51,6 +51,7 @@ sealed record Room(
     {
         "Npgsql" or "Google.Protobuf" or "System.CommandLine" or "Tomlyn" or "dotnet-etcd" or "Grpc.AspNetCore.Server" or "Grpc.HealthCheck" => assembly,
         "Grpc.Core.Api" or "Grpc.Net.Client" or "Grpc.Net.Common" => "Grpc.Net.Client",
+        "MailKit" or "MimeKit" => "MailKit",
         "System.Management.Automation" => "PowerShellStandard.Library",
         "Microsoft.Extensions.Logging.Abstractions" => assembly,
         _ when assembly.StartsWith("Microsoft.AspNetCore", StringComparison.Ordinal) || assembly.StartsWith("Microsoft.Extensions", StringComparison.Ordinal) => "Microsoft.AspNetCore.App",

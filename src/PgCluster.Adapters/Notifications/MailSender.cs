@@ -1,0 +1,202 @@
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using MailKit;
+using MailKit.Net.Smtp;
+using MailKit.Security;
+using MimeKit;
+using PgCluster.Adapters.Grpc;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Notifications;
+
+namespace PgCluster.Adapters.Notifications;
+
+/// <summary>One SMTP session for one message. A recipient that is refused does not keep the message from the others.</summary>
+internal sealed class MailSender(NotificationConfig receiver, Action sent) : SmtpClient
+{
+    private static readonly TimeSpan LookupLimit = TimeSpan.FromSeconds(1);
+
+    private readonly List<(string Address, SmtpResponse Answer)> _refused = [];
+    private int _accepted;
+    private int _recipients;
+    private string _loginNote = "";
+
+    /// <param name="sent">Called when the server has all recipients, and the message follows.</param>
+    public static async Task<Delivery> SendAsync(
+        NotificationConfig receiver, string subject, string body, Action sent, TimeProvider time, CancellationToken cancellationToken)
+    {
+        using var session = new MailSender(receiver, sent)
+        {
+            // A company's CA often publishes no list that a database host can reach.
+            CheckCertificateRevocation = false,
+            Timeout = System.Threading.Timeout.Infinite,
+            LocalDomain = receiver.HeloName.Length > 0
+                ? receiver.HeloName
+                : await FindFullNameAsync(time, cancellationToken).ConfigureAwait(false),
+        };
+        return await session.DeliverAsync(subject, body, cancellationToken).ConfigureAwait(false);
+    }
+
+    protected override SslClientAuthenticationOptions GetSslClientAuthenticationOptions(
+        string host, RemoteCertificateValidationCallback remoteCertificateValidationCallback)
+    {
+        // Without MailKit's callback, which accepts the certificates of some large providers whatever ca_file says.
+        var options = receiver.CaFile.Length > 0 ? GrpcCertificates.ForClient(new(receiver.CaFile, null, null)) : new();
+        options.TargetHost = host;
+        return options;
+    }
+
+    protected override void OnRecipientAccepted(MimeMessage message, MailboxAddress mailbox, SmtpResponse response)
+    {
+        _accepted++;
+        NoteLastRecipient();
+    }
+
+    protected override void OnRecipientNotAccepted(MimeMessage message, MailboxAddress mailbox, SmtpResponse response)
+    {
+        _refused.Add((mailbox.Address, response));
+        NoteLastRecipient();
+    }
+
+    /// <summary>Null when the host has no full name.</summary>
+    private static async Task<string?> FindFullNameAsync(TimeProvider time, CancellationToken cancellationToken)
+    {
+        try
+        {
+            var name = Dns.GetHostName();
+            if (!name.Contains('.', StringComparison.Ordinal))
+            {
+                var lookup = Dns.GetHostEntryAsync(name, cancellationToken);
+                name = (await lookup.WaitAsync(LookupLimit, time, cancellationToken).ConfigureAwait(false)).HostName;
+            }
+
+            return name.Contains('.', StringComparison.Ordinal) && !name.StartsWith("localhost", StringComparison.Ordinal) ? name : null;
+        }
+        catch (Exception e) when (e is SocketException or TimeoutException)
+        {
+            return null;
+        }
+    }
+
+    private static MailboxAddress Mailbox(string text)
+    {
+        // The same parser as for the configuration.
+        var address = new System.Net.Mail.MailAddress(text);
+        return new(address.DisplayName, address.Address);
+    }
+
+    private static bool IsTemporary(SmtpStatusCode code) => (int)code < 500;
+
+    private void NoteLastRecipient()
+    {
+        if (_accepted > 0 && _accepted + _refused.Count == _recipients)
+        {
+            sent();
+        }
+    }
+
+    private async Task<Delivery> DeliverAsync(string subject, string body, CancellationToken cancellationToken)
+    {
+        var server = receiver.Server!;
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            using var mail = Compose(subject, body);
+            var security = receiver.UsesImplicitTls ? SecureSocketOptions.SslOnConnect
+                : receiver.Starttls ? SecureSocketOptions.StartTls : SecureSocketOptions.None;
+            await socket.ConnectAsync(server.Host, server.Port, cancellationToken).ConfigureAwait(false);
+
+            // A host without a full name sends its address, as RFC 5321 asks. Strict servers refuse a short name.
+            var local = ((IPEndPoint)socket.LocalEndPoint!).Address;
+            LocalDomain ??= (local.IsIPv4MappedToIPv6 ? local.MapToIPv4() : local).ToString();
+            await ConnectAsync(socket, server.Host, server.Port, security, cancellationToken).ConfigureAwait(false);
+            await LogInAsync(cancellationToken).ConfigureAwait(false);
+            await SendAsync(mail, cancellationToken).ConfigureAwait(false);
+        }
+        catch (AuthenticationException e)
+        {
+            // The answer is not quoted: it may repeat the login.
+            var isTemporary = e.InnerException is SmtpCommandException answer && IsTemporary(answer.StatusCode);
+            return isTemporary
+                ? new(DeliveryStatus.Temporary, $"{server} cannot check the login of {receiver.User} at present")
+                : new(DeliveryStatus.Denied,
+                    $"{server} refused the login of {receiver.User}; check user, and the password in {receiver.PasswordFile}");
+        }
+        catch (SmtpCommandException) when (_accepted == 0 && _refused.Count > 0)
+        {
+            // Not Rejected: a server may relay for another host.
+            return new(_refused.Exists(r => IsTemporary(r.Answer.StatusCode)) ? DeliveryStatus.Temporary : DeliveryStatus.Denied,
+                Refusals());
+        }
+        catch (SmtpCommandException e)
+        {
+            var status = IsTemporary(e.StatusCode) ? DeliveryStatus.Temporary
+                : e.ErrorCode == SmtpErrorCode.MessageNotAccepted ? DeliveryStatus.Rejected : DeliveryStatus.Denied;
+            return new(status, $"{server} did not take the mail: {(int)e.StatusCode} {e.Message}{_loginNote}");
+        }
+        catch (SslHandshakeException e)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            return new(DeliveryStatus.Temporary,
+                $"TLS with {server} failed: {e.GetBaseException().Message}; check ca_file and implicit_tls");
+        }
+        catch (Exception e) when (e is NotSupportedException or ServiceNotAuthenticatedException or FormatException)
+        {
+            return new(DeliveryStatus.Denied, $"{server} did not take the mail: {e.Message}{_loginNote}");
+        }
+        catch (Exception e) when (e is ProtocolException or SocketException or IOException)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            throw new IOException($"the connection to {server} failed: {e.Message}", e);
+        }
+
+        // The mail is delivered, whatever becomes of QUIT.
+        await DisconnectAsync(quit: true, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return _refused.Count == 0
+            ? Delivery.Done
+            : new(DeliveryStatus.Partial, $"{Refusals()}; the other recipients have the mail")
+            {
+                Deferred = [.. _refused.Where(r => IsTemporary(r.Answer.StatusCode)).Select(r => r.Address)],
+            };
+    }
+
+    private async Task LogInAsync(CancellationToken cancellationToken)
+    {
+        if (receiver.User.Length == 0)
+        {
+            return;
+        }
+
+        if (!Capabilities.HasFlag(SmtpCapabilities.Authentication))
+        {
+            // It may relay for this host without one.
+            _loginNote = "; it offers no login";
+            return;
+        }
+
+        await AuthenticateAsync(receiver.User, SecretFile.ReadOrEmpty(receiver.PasswordFile), cancellationToken).ConfigureAwait(false);
+    }
+
+    private MimeMessage Compose(string subject, string body)
+    {
+        var from = Mailbox(receiver.From);
+        var mail = new MimeMessage
+        {
+            // =?utf-8?...?= in a subject would be decoded, perhaps to a line break.
+            Subject = subject.Replace("=?", "= ?", StringComparison.Ordinal),
+            MessageId = $"{Guid.NewGuid():n}@{from.Domain}",
+            Body = new TextPart("plain") { Text = body },
+        };
+        mail.From.Add(from);
+        mail.To.AddRange(receiver.To.Select(Mailbox).DistinctBy(to => to.Address, StringComparer.OrdinalIgnoreCase));
+        mail.Headers.Add("Auto-Submitted", "auto-generated");
+        _recipients = mail.To.Count;
+        return mail;
+    }
+
+    private string Refusals()
+    {
+        var addresses = _refused.Select(r => $"{r.Address} ({(int)r.Answer.StatusCode} {r.Answer.Response})");
+        return $"{receiver.Server} refused {string.Join(", ", addresses)}{_loginNote}";
+    }
+}
