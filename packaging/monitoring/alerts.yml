@@ -18,6 +18,14 @@ groups:
           summary: More than one node of {{ $labels.cluster }} accepts writes
           description: Show-PgCluster shows which one the poolers lead to. Keep clients away from the other.
 
+      - alert: PgClusterCommitsBlocked
+        expr: pgcluster_synchronous_standbys_streaming < pgcluster_synchronous_standbys_required
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: Commits in {{ $labels.cluster }} wait for a standby that does not stream
+          description: Get-PgClusterNode shows the standbys. Bring one back, or change the synchronous policy.
+
       - alert: PgClusterClientsPaused
         expr: pgcluster_pooler_paused == 1
         for: 1m
@@ -31,16 +39,86 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The agent of {{ $labels.node }} of {{ $labels.cluster }} has lost etcd
-          description: The node cannot take over. Check etcd and the network to it.
+          summary: The daemon of {{ or $labels.node $labels.proxy }} of {{ $labels.cluster }} has lost etcd
+          description: A node cannot be promoted, and a proxy misses the next failover. Check etcd and the network to it.
+
+      - alert: PgClusterEtcdRefusesWrites
+        expr: max by (cluster) (pgcluster_store_writable) == 0 and max by (cluster) (pgcluster_store_reachable) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: etcd answers the daemons of {{ $labels.cluster }} but accepts no writes, so no failover is possible
+          description: If etcdctl alarm list shows NOSPACE, run etcdctl compact, defrag on each member, and alarm disarm.
+
+      - alert: PgClusterProxyOutOfSync
+        expr: pgcluster_proxy_in_sync == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Pooler {{ $labels.proxy }} of {{ $labels.cluster }} could not be pointed to the primary
+          description: Get-PgPooler and the log of its proxy say why.
+
+      - alert: PgClusterNoSuccessor
+        expr: min by (cluster) (pgcluster_check_status{check="Successor"}) == 2
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: No standby of {{ $labels.cluster }} could safely replace the primary
+          description: Invoke-PgElection -WhatIf lists the objections to each standby.
 
       - alert: PgClusterAgentDown
         expr: up{job="pgcluster"} == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The agent at {{ $labels.instance }} does not answer
-          description: Check its host, and systemctl status pgcluster-supervise there.
+          summary: The daemon at {{ $labels.instance }} does not answer
+          description: Check its host, and systemctl status 'pgcluster-*' there.
+
+      - alert: PgClusterNoSynchronousStandby
+        expr: >-
+          max by (cluster) (pgcluster_synchronous_standbys_required) == 0
+          and max by (cluster) (max_over_time(pgcluster_synchronous_standbys_required[1d])) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Commits in {{ $labels.cluster }} no longer wait for a standby
+          description: The loss of the primary could now lose commits. Get-PgClusterHistory says why the standbys were removed.
+
+      - alert: PgClusterCheckFails
+        # The checks that are left out have alerts of their own. A node that is out of service need not stream.
+        expr: >-
+          max by (cluster, check) (pgcluster_check_status{check!~"Successor|AgentAnswers|Consensus|StandbyStreams"}) == 2
+          or (max by (cluster, check) (pgcluster_check_status{check="StandbyStreams"}) == 2
+            unless on (cluster) pgcluster_check_status{check="NodeInService"} > 0)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The check {{ $labels.check }} of {{ $labels.cluster }} fails
+          description: Test-PgCluster -Detailed shows the evidence and the remedy.
+
+      - alert: PgClusterEtcdNearlyFull
+        expr: max by (cluster) (pgcluster_check_status{check="StoreSpace"}) == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: etcd of {{ $labels.cluster }} has used four fifths of its quota
+          description: Run etcd with --auto-compaction-retention, and defragment each member.
+
+      - alert: PgClusterChecksMissing
+        expr: pgcluster_checks_current == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The agent of {{ $labels.node }} of {{ $labels.cluster }} cannot complete its checks
+          description: Its log has the error, with id 6010.
+
+      - alert: PgClusterNotificationsFail
+        expr: pgcluster_notifications_pending > 0 or increase(pgcluster_notifications_dropped_total[1h]) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Receiver {{ $labels.receiver }} of {{ $labels.cluster }} does not get all notifications
+          description: Test-PgNotification -Detailed says why.
 
       - alert: PgClusterNodeUnhealthy
         expr: >-
@@ -99,6 +177,14 @@ groups:
         annotations:
           summary: A certificate of {{ $labels.cluster }} ends within 30 days, or cannot be used
           description: Test-PgCluster -Detailed names the file. New-PgClusterCertificate -Force renews it.
+
+      - alert: PgClusterFailoverSuspended
+        expr: max by (cluster) (pgcluster_check_status{check=~"NotSuspended|NotInMaintenance"}) > 0
+        for: 30m
+        labels: { severity: info }
+        annotations:
+          summary: Automatic failover of {{ $labels.cluster }} is suspended
+          description: Get-PgCluster says by whom and until when. Resume-PgCluster ends the suspension.
 
       - alert: PgClusterConfigurationsDiffer
         expr: min by (cluster) (pgcluster_config_hash) != max by (cluster) (pgcluster_config_hash)

@@ -50,12 +50,17 @@ Describe 'Monitoring' -Tag Cluster -Skip:$noPromtool {
     BeforeAll {
         $promtool = @(Get-Command promtool, "$Repository/artifacts/tools/prometheus/usr/bin/promtool" -ErrorAction Ignore)[0]
         $rules = "$Repository/packaging/monitoring/alerts.yml"
-        Wait-Until { -not ($playground.Servers | Where-Object { (Invoke-RestMethod ([uri]::new([uri]$_.Http, '/metrics'))) -match 'node_healthy\{.*\} (0|-1)' }) } 'all votes'
+        Wait-Until { -not ($playground.Servers | Where-Object { (Invoke-RestMethod ([uri]::new([uri]$_.Http, '/metrics'))) -match '(node_healthy|checks_current)\{.*\} (0|-1)' }) } 'all votes and checks'
         $pages = $playground.Servers | ForEach-Object { Invoke-RestMethod ([uri]::new([uri]$_.Http, '/metrics')) }
         $samples = @($pages -split "`n" -match '^pgcluster_') + 'up{job="pgcluster"} 1'
 
         # Only a cluster with TLS has this one. The clock of promtool begins at 0.
         $samples += 'pgcluster_certificate_expiry_timestamp_seconds{option="tls.cert_file"} 9000000'
+
+        # These need a proxy with an http address, a receiver, an etcd that is nearly full, and a node out of service.
+        $samples += 'pgcluster_proxy_in_sync{proxy="app"} 1', 'pgcluster_check_status{check="StoreSpace"} 0',
+            "pgcluster_check_status{cluster=`"$name`",check=`"NodeInService`"} 0",
+            'pgcluster_notifications_pending{receiver="ops"} 0', 'pgcluster_notifications_dropped_total{receiver="ops"} 0'
 
         # Replays what the agents say for 40 minutes, with other values for the series that match a key of $Change. Each query must give 1.
         function Assert-Query([hashtable] $Change, [string[]] $Query) {
@@ -86,6 +91,7 @@ Describe 'Monitoring' -Tag Cluster -Skip:$noPromtool {
     It 'is silent about a sound cluster, and about a node that is out of service' {
         Assert-Query @{} 'absent(ALERTS)'
         Assert-Query @{ '_streaming.*pg03|_healthy.*peer="pg03' = 0; '_lag_.*pg03' = 99; '_suspended.*pg03' = 1 } 'absent(ALERTS)'
+        Assert-Query @{ '"StandbyStreams|"Consensus' = 2; '"NodeInService' = 1 } 'absent(ALERTS)'
     }
 
     It 'raises <Alert>' -ForEach @(
@@ -93,6 +99,18 @@ Describe 'Monitoring' -Tag Cluster -Skip:$noPromtool {
         @{ Alert = 'TwoPrimaries'; Change = @{ '_primary.*pg03' = 1 } }
         @{ Alert = 'ClientsPaused'; Change = @{ '_paused.*pg03' = 1 } }
         @{ Alert = 'EtcdUnreachable'; Change = @{ '_reachable.*pg03' = 0 } }
+        @{ Alert = 'CommitsBlocked'; Change = @{ '_standbys_streaming' = 0 } }
+        @{ Alert = 'NoSynchronousStandby'; Change = @{ '_standbys_required' = '1+0x9 0' } }
+        @{ Alert = 'EtcdRefusesWrites'; Change = @{ '_writable' = 0 } }
+        @{ Alert = 'EtcdNearlyFull'; Change = @{ '"StoreSpace' = 1 } }
+        @{ Alert = 'ProxyOutOfSync'; Change = @{ '_in_sync' = 0 } }
+        @{ Alert = 'NoSuccessor'; Change = @{ '"Successor' = 2 } }
+        @{ Alert = 'CheckFails'; Change = @{ 'pg03.*"ReplicationConnection' = 2 } }
+        @{ Alert = 'CheckFails'; Change = @{ '"StandbyStreams' = 2 } }
+        @{ Alert = 'ChecksMissing'; Change = @{ '_checks_current.*pg03' = 0 } }
+        @{ Alert = 'FailoverSuspended'; Change = @{ '"NotSuspended' = 1 } }
+        @{ Alert = 'NotificationsFail'; Change = @{ '_pending' = 1 } }
+        @{ Alert = 'NotificationsFail'; Change = @{ '_dropped' = '0+0x9 1' } }
         @{ Alert = 'AgentDown'; Change = @{ '^up' = 0 } }
         @{ Alert = 'NodeUnhealthy'; Change = @{ '_healthy.*peer="pg03' = 0 } }
         @{ Alert = 'TooFewObservers'; Change = @{ '_present' = 1 } }
@@ -154,6 +172,15 @@ Describe 'The live view' -Tag Cluster -Skip:$noTerminal {
 
 Describe 'A report' -Tag Cluster {
     BeforeEach { Wait-Calm }
+
+    It 'reads a month in the Gregorian calendar under <_>' -ForEach 'th-TH', 'ar-SA' {
+        $before = [cultureinfo]::CurrentCulture
+        try {
+            [cultureinfo]::CurrentCulture = $_
+            Export-PgClusterReport "$TestDrive/$_.html" -Month 2020-01 | Get-Content -Raw | Should -Match 'January 2020'
+        }
+        finally { [cultureinfo]::CurrentCulture = $before }
+    }
 
     It 'is refused before the failover that is piped in begins' {
         $primary = (Get-PgCluster).Primary

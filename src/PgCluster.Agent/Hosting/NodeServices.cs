@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Peers;
 using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Services;
+using PgCluster.Client;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
@@ -21,6 +22,7 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
     // pgsql-cluster-manager's clients know no certificates, so anybody who reaches this address may pause and move: a listener of its own, and only where nodes.pgcm asks for it.
     private readonly DaemonServer? _pgcm = self.Pgcm is { } address ? DaemonServer.CreatePlainText(address, config, handoff, time) : null;
     private Task _listening = Task.CompletedTask;
+    private CheckGauges? _checks;
 
     public GrpcClusterPeers Peers { get; } = new(config, time);
 
@@ -31,7 +33,7 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
     private DaemonServer[] Listeners => _pgcm is null ? [_server] : [_server, _pgcm];
 
     /// <summary>Starts the listeners; they take no calls before <see cref="RunAsync"/>.</summary>
-    public Task ListenAsync(AgentLoop node, IPgcmMigration migration, string? file)
+    public Task ListenAsync(AgentLoop node, IPgcmMigration migration, LoadedConfig loaded)
     {
         var pgcm = new PgcmFailoverService(parts.Poolers, migration, time);
         var lag = new LagMeter(node, Health, self.Name, time);
@@ -53,7 +55,9 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
             Failover.BindService(pgcm),
             Diagnostics.BindService(new DiagnosticsService(config, self, time)),
         ]);
-        new NodeEndpoints(node, parts.Poolers, lag, new HealthGauges(Health, Consensus, config), config.Name, self.Name, file).Map(_server.App);
+        _checks = new(token => ClusterConnection.CheckOnceAsync(loaded, time, token), time, logs.CreateLogger<CheckGauges>());
+        var health = new HealthGauges(Health, Consensus, config);
+        new NodeEndpoints(node, parts.Poolers, lag, health, _checks, config.Name, self.Name, loaded.File).Map(_server.App);
         return _listening = Task.Run(() => Task.WhenAll(Listeners.Select(l => l.StartAsync())));
     }
 
@@ -106,6 +110,11 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
     public async ValueTask DisposeAsync()
     {
         Peers.Dispose();
+        if (_checks is not null)
+        {
+            await _checks.DisposeAsync().ConfigureAwait(false);
+        }
+
         foreach (var listener in Listeners)
         {
             await listener.DisposeAsync().ConfigureAwait(false);

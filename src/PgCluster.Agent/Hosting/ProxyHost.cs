@@ -56,7 +56,7 @@ internal static class ProxyHost
     private static async Task RunAsync(
         ClusterConfig config, PoolerConfig pooler, KeptPooler[] kept, EtcdStore store, DaemonHandoff handoff, HandoffAttempt attempt, TimeProvider time, ILoggerFactory logs, CancellationToken cancellationToken)
     {
-        var server = DaemonServer.Create(kept.Length > 0 ? pooler.Keeper : null, null, config, handoff, time);
+        var server = DaemonServer.Create(kept.Length > 0 ? pooler.Keeper : null, pooler.Http, config, handoff, time);
         await using var _ = server.ConfigureAwait(false);
         var console = KeptPooler.OpenConsole(pooler, time);
         await using var __ = console.ConfigureAwait(false);
@@ -81,6 +81,11 @@ internal static class ProxyHost
         if (kept.Length > 0)
         {
             server.Serve(DaemonKeeper.BindService(new DaemonKeeperService(handoff)), PoolerKeeper.BindService(new PoolerKeeperService(kept)), Diagnostics.BindService(new DiagnosticsService(config, null, time)));
+        }
+
+        if (pooler.Http is not null)
+        {
+            new ProxyEndpoints(config, pooler.Name, follower, report, kept).Map(server.App);
         }
 
         await server.StartAsync().ConfigureAwait(false);

@@ -113,7 +113,7 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
         await using var __ = node.ConfigureAwait(false);
         var handover = new StopHandover(self.Name, config, store, services.Peers, time, logs.CreateLogger<StopHandover>());
         var agentStop = new AgentStop(config, node, handover, time, logs.CreateLogger<AgentStop>());
-        var listening = services.ListenAsync(node, new FailoverMigration(new(store, services.Peers, config, time)), loaded.File);
+        var listening = services.ListenAsync(node, new FailoverMigration(new(store, services.Peers, config, time)), loaded);
         await handoff.PrepareAsync(() => Task.WhenAll(listening, node.LookAsync(cancellationToken))).ConfigureAwait(false);
         await services.InheritAsync(cancellationToken).ConfigureAwait(false);
         node.GoOnFrom(parts.Memory);
@@ -154,7 +154,7 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
             var node = new PacemakerSupervisor(
                 self, loaded.Config, parts.Server, servers, pacemaker, store, time, logs.CreateLogger<PacemakerSupervisor>(), ProductVersion.Text, Environment.MachineName);
             await using var __ = node.ConfigureAwait(false);
-            await Task.WhenAll(services.ListenAsync(node, new PacemakerMigration(node.Commands), loaded.File), node.LookAsync(cancellationToken)).ConfigureAwait(false);
+            await Task.WhenAll(services.ListenAsync(node, new PacemakerMigration(node.Commands), loaded), node.LookAsync(cancellationToken)).ConfigureAwait(false);
             await services.InheritAsync(cancellationToken).ConfigureAwait(false);
             using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
             await services.RunAsync(node, attempt, stop).ConfigureAwait(false);

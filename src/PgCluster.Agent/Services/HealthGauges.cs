@@ -1,4 +1,3 @@
-using PgCluster.Adapters.Certificates;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
 
@@ -30,11 +29,9 @@ internal sealed class HealthGauges(HealthMonitor monitor, HealthWatch watch, Clu
         text.Gauge("pgcluster_health_voters", "Observers that have a vote.", consensus.Voters.Count);
         text.Gauge("pgcluster_health_voters_present", "Observers that speak at present.", consensus.Present.Count);
         text.Gauge("pgcluster_health_votes_needed", "Votes that make a node healthy.", consensus.Needed);
-        foreach (var file in CertificateFiles.Read(config))
-        {
-            text.Gauge("pgcluster_certificate_expiry_timestamp_seconds", "When the certificate in that option's file ends, as Unix time; 0 when it cannot be used.",
-                file.At.ToUnixTimeSeconds(), "," + PrometheusText.Label("option", file.Option));
-        }
+        text.Gauge("pgcluster_store_writable", "1 when etcd has accepted this daemon's health report within health.failover_timeout.",
+            monitor.SinceWritten < config.Health.FailoverTimeout ? 1 : 0);
+        text.AddProcess(config);
     }
 
     private static string Of(NodeConfig node) => "," + PrometheusText.Label("peer", node.Name);

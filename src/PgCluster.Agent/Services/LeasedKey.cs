@@ -6,7 +6,11 @@ namespace PgCluster.Agent.Services;
 /// <summary>Keeps one key in the store for as long as this process lives: under a lease, written again when its value changes or the lease was lost.</summary>
 internal sealed partial class LeasedKey(IClusterStore store, string key, TimeSpan timeToLive, TimeSpan retry, TimeProvider time, ILogger logger)
 {
+    private readonly KeptLease _kept = new(store, timeToLive);
     private TaskCompletionSource _changed = new();
+
+    /// <summary>True while the lease is alive: the store answers.</summary>
+    public bool IsAlive => _kept.IsAlive;
 
     /// <summary>To be called whenever the value may have changed.</summary>
     public void Wake() => Volatile.Read(ref _changed).TrySetResult();
@@ -19,7 +23,6 @@ internal sealed partial class LeasedKey(IClusterStore store, string key, TimeSpa
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(stop, followed);
         var cancellationToken = either.Token;
-        var kept = new KeptLease(store, timeToLive);
         (IStoreLease, string)? written = null;
         try
         {
@@ -30,7 +33,7 @@ internal sealed partial class LeasedKey(IClusterStore store, string key, TimeSpa
                 Volatile.Write(ref _changed, changed);
                 try
                 {
-                    var lease = await kept.GetAsync(cancellationToken).ConfigureAwait(false);
+                    var lease = await _kept.GetAsync(cancellationToken).ConfigureAwait(false);
                     if (value() is var now && (lease, now) != written)
                     {
                         written = null;
@@ -55,7 +58,7 @@ internal sealed partial class LeasedKey(IClusterStore store, string key, TimeSpa
         }
         finally
         {
-            await kept.EndAsync(followed.IsCancellationRequested).ConfigureAwait(false);
+            await _kept.EndAsync(followed.IsCancellationRequested).ConfigureAwait(false);
         }
     }
 

@@ -2,8 +2,10 @@ using System.Security.Cryptography;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
+using PgCluster.Agent.Hosting;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Notifications;
 
 namespace PgCluster.Agent.Services;
 
@@ -12,7 +14,8 @@ namespace PgCluster.Agent.Services;
 /// GET, HEAD and OPTIONS, as HAProxy's checks use them.
 /// </summary>
 internal sealed class NodeEndpoints(
-    AgentLoop node, IReadOnlyList<KeptPooler> poolers, LagMeter meter, HealthGauges gauges, string cluster, string name, string? configFile)
+    AgentLoop node, IReadOnlyList<KeptPooler> poolers, LagMeter meter, HealthGauges gauges, CheckGauges checks,
+    string cluster, string name, string? configFile)
 {
     private static readonly string[] Methods = ["GET", "HEAD", "OPTIONS"];
     private readonly double _configHash = HashOf(configFile);
@@ -92,14 +95,23 @@ internal sealed class NodeEndpoints(
         text.Gauge("pgcluster_slot_xmin_age", "Age in transactions of the oldest xmin or catalog_xmin of a replication slot.",
             status?.Slots.Max(s => s.XminAge) ?? 0);
         text.Gauge("pgcluster_suspended", "1 while the node is out of service.", node.IsSuspended ? 1 : 0);
-        text.Gauge("pgcluster_store_reachable", "1 while the node's lease in etcd is alive.", node.StoreReachable ? 1 : 0);
-        foreach (var pooler in poolers)
+        text.Gauge("pgcluster_store_reachable", "1 while this daemon's lease in etcd is alive.", node.StoreReachable ? 1 : 0);
+        if (status is { Role: NodeRole.Primary, State: NodeState.Running })
         {
-            text.Gauge("pgcluster_pooler_paused", "1 while this process holds a pause of the pooler.",
-                pooler.Keeper.Status.State == PoolerState.Active ? 0 : 1, "," + PrometheusText.Label("pooler", pooler.Config.Name));
+            text.Gauge("pgcluster_synchronous_standbys_required", "Standbys that a commit on this primary waits for.",
+                SafetyRule.RequiredStandbys(status));
+            text.Gauge("pgcluster_synchronous_standbys_streaming", "Streaming standbys that can confirm a commit on this primary.",
+                SafetyRule.StreamingStandbys(status));
         }
 
+        text.Gauge("pgcluster_slot_retained_wal_bytes", "The most WAL that a replication slot of this server retains.",
+            status is { State: NodeState.Running or NodeState.NotStreaming, Lsn: { } end }
+                ? status.Slots.Max(s => s.RestartLsn?.BytesBehind(end)) ?? 0
+                : double.NaN);
+        text.AddPauses(poolers);
+        text.AddNotifications(NotifierHost.Counts);
         gauges.AddTo(text);
+        checks.AddTo(text);
         text.Gauge("pgcluster_config_hash", "First 48 bits of the MD5 of the configuration file; 0 without a file.", _configHash);
         return text.ToString();
     }

@@ -1,0 +1,86 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Store;
+
+namespace PgCluster.Agent.Services;
+
+/// <summary>
+/// The checks of Test-PgCluster as metrics. They cost sessions and processes on every node, so only a scrape starts them, in the background
+/// and at most once in <see cref="Interval"/>. A scrape never waits for them.
+/// </summary>
+internal sealed partial class CheckGauges(
+    Func<CancellationToken, Task<(IReadOnlyList<PreflightCheck> Checks, StoreHealth Store)>> check, TimeProvider time, ILogger logger)
+    : IAsyncDisposable
+{
+    public static readonly TimeSpan Interval = TimeSpan.FromMinutes(2);
+
+    /// <summary>An older result is not exported: it says nothing about the present.</summary>
+    public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(5);
+
+    private readonly Lock _gate = new();
+    private readonly CancellationTokenSource _stop = new();
+    private long? _startedAt;
+    private volatile Result? _last;
+
+    /// <summary>The run that was started last.</summary>
+    internal Task Running { get; private set; } = Task.CompletedTask;
+
+    public void AddTo(PrometheusText text)
+    {
+        var result = _last is { } last && time.GetElapsedTime(last.StartedAt) < Lifetime ? last : null;
+        StartIfDue();
+        text.Gauge("pgcluster_checks_current", "1 when pgcluster_check_status has a recent result of Test-PgCluster.",
+            result is null ? 0 : 1);
+        foreach (var rows in (result?.Checks ?? []).GroupBy(c => c.Name).OrderBy(rows => rows.Key, StringComparer.Ordinal))
+        {
+            text.Gauge("pgcluster_check_status", "The worst result of a check of Test-PgCluster: 0 passed, 1 warning, 2 failed.",
+                (int)rows.Max(c => c.Status), "," + PrometheusText.Label("check", rows.Key));
+        }
+
+        foreach (var member in (result?.Store.Endpoints ?? []).Where(e => e.Size > 0).DistinctBy(e => e.Endpoint))
+        {
+            text.Gauge("pgcluster_store_size_bytes", "Size of an etcd member's database.",
+                member.Size, "," + PrometheusText.Label("member", member.Endpoint));
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync().ConfigureAwait(false);
+
+        // A daemon that stops or hands over does not wait for a check to notice.
+        _ = Running.ContinueWith(_ => _stop.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+    }
+
+    private void StartIfDue()
+    {
+        lock (_gate)
+        {
+            if (!_stop.IsCancellationRequested && Running.IsCompleted && (_startedAt is not { } at || time.GetElapsedTime(at) >= Interval))
+            {
+                var now = time.GetTimestamp();
+                _startedAt = now;
+                Running = Task.Run(() => RunAsync(now));
+            }
+        }
+    }
+
+    private async Task RunAsync(long startedAt)
+    {
+        try
+        {
+            using var limit = new TimeLimit(Interval, time, _stop.Token);
+            var (checks, store) = await check(limit.Token).ConfigureAwait(false);
+            _last = new(checks, store, startedAt);
+        }
+        catch (Exception e) when (!_stop.IsCancellationRequested)
+        {
+            _last = null;
+            LogFailed(e.Message);
+        }
+    }
+
+    [LoggerMessage(6010, LogLevel.Warning, "The checks for /metrics could not be completed: {Error}")]
+    private partial void LogFailed(string error);
+
+    private sealed record Result(IReadOnlyList<PreflightCheck> Checks, StoreHealth Store, long StartedAt);
+}

@@ -1,0 +1,46 @@
+using PgCluster.Adapters.Certificates;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Notifications;
+
+namespace PgCluster.Agent.Services;
+
+/// <summary>The metrics of a daemon's own parts, whatever kind of daemon it is.</summary>
+internal static class DaemonGauges
+{
+    public static void AddProcess(this PrometheusText text, ClusterConfig config)
+    {
+        text.Gauge("pgcluster_build_info", "Always 1; the label has the daemon's version.",
+            1, "," + PrometheusText.Label("version", ProductVersion.Text));
+        foreach (var file in CertificateFiles.Read(config))
+        {
+            text.Gauge("pgcluster_certificate_expiry_timestamp_seconds",
+                "When the certificate in that option's file ends, as Unix time; 0 when it cannot be used.",
+                file.At.ToUnixTimeSeconds(), "," + PrometheusText.Label("option", file.Option));
+        }
+    }
+
+    public static void AddPauses(this PrometheusText text, IEnumerable<KeptPooler> poolers)
+    {
+        foreach (var pooler in poolers)
+        {
+            text.Gauge("pgcluster_pooler_paused", "1 while this process holds a pause of the pooler.",
+                pooler.Keeper.Status.State == PoolerState.Active ? 0 : 1, "," + PrometheusText.Label("pooler", pooler.Config.Name));
+        }
+    }
+
+    public static void AddNotifications(this PrometheusText text, IReadOnlyList<NotificationCounts> receivers)
+    {
+        foreach (var counts in receivers)
+        {
+            text.Gauge("pgcluster_notifications_pending", "Events that wait for delivery to a receiver.", counts.Pending, Of(counts));
+        }
+
+        foreach (var counts in receivers)
+        {
+            text.Counter("pgcluster_notifications_dropped_total", "Events that this agent gave up, for all recipients or for some.",
+                counts.Dropped, Of(counts));
+        }
+
+        static string Of(NotificationCounts counts) => "," + PrometheusText.Label("receiver", counts.Receiver);
+    }
+}

@@ -1,0 +1,28 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Pooling;
+
+namespace PgCluster.Agent.Services;
+
+/// <summary>What monitoring asks a proxy over HTTP.</summary>
+/// <param name="kept">The pooler, when this proxy keeps its pauses.</param>
+internal sealed class ProxyEndpoints(
+    ClusterConfig config, string name, PoolerFollower follower, LeasedKey report, IReadOnlyList<KeptPooler> kept)
+{
+    private static readonly string[] Methods = ["GET", "HEAD", "OPTIONS"];
+
+    public void Map(IEndpointRouteBuilder routes) => routes.MapMethods("/metrics", Methods, async context =>
+    {
+        var text = new PrometheusText(PrometheusText.Label("cluster", config.Name) + "," + PrometheusText.Label("proxy", name));
+        var state = follower.State;
+        text.Gauge("pgcluster_proxy_in_sync", "1 when the pooler points to the last primary that this proxy has read from etcd.",
+            state is { Target: not null, LastError: null } ? 1 : 0);
+        text.Gauge("pgcluster_store_reachable", "1 while this daemon's lease in etcd is alive.", report.IsAlive ? 1 : 0);
+        text.AddPauses(kept);
+        text.AddProcess(config);
+        context.Response.ContentType = PrometheusText.ContentType;
+        await context.Response.WriteAsync(text.ToString(), context.RequestAborted).ConfigureAwait(false);
+    });
+}

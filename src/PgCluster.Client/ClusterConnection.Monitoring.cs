@@ -1,0 +1,18 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Store;
+
+namespace PgCluster.Client;
+
+internal sealed partial class ClusterConnection
+{
+    /// <summary>Runs <see cref="CheckAsync"/> for a daemon's metrics, on a connection of its own that leaves no session open.</summary>
+    public static async Task<(IReadOnlyList<PreflightCheck> Checks, StoreHealth Store)> CheckOnceAsync(
+        LoadedConfig loaded, TimeProvider time, CancellationToken cancellationToken)
+    {
+        var cluster = new ClusterConnection(loaded, time, NullLoggerFactory.Instance);
+        await using var _ = cluster.ConfigureAwait(false);
+        var checks = await cluster.CheckAsync(cancellationToken).ConfigureAwait(false);
+        return (checks, await cluster._store.GetHealthAsync(cancellationToken).ConfigureAwait(false));
+    }
+}
