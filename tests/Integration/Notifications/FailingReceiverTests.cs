@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using PgCluster.Adapters.Etcd;
 using PgCluster.Client;
 using PgCluster.Engine.Maintenance;
 using PgCluster.Tests.Integration.Fixtures;
@@ -15,10 +16,11 @@ public sealed class FailingReceiverTests(FailingReceivers receivers) : IClassFix
     [Fact]
     public async Task A_refused_recipient_causes_no_copies_for_the_others()
     {
-        await Poll.UntilAsync("a second mail arrives", () => Reasons().Length >= 2);
-        Assert.Equal(["Reason: first", "Reason: second"], Reasons());
+        await Poll.UntilAsync("the second event is recorded, or a third mail arrives", async () => Mails() > 2
+            || (await receivers.Store.GetAsync("/notified/mail/SuspensionBegan/", Token))?.Value.Contains("second") == true);
+        Assert.Equal(2, Mails());
 
-        string[] Reasons() => [.. receivers.Mail.Got.Where(line => line.StartsWith("Reason:", StringComparison.Ordinal))];
+        int Mails() => receivers.Mail.Got.Count(line => line == "DATA");
     }
 
     [Fact]
@@ -109,6 +111,8 @@ public sealed class FailingReceivers : IAsyncLifetime
     internal int LimitedRefusals { get; private set; }
 
     internal string ProgramLog { get; private set; } = "";
+
+    internal EtcdStore Store => _lab.Store;
 
     internal string ConfigFile => _lab.Info.ConfigFile;
 
