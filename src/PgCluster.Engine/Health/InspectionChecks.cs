@@ -17,7 +17,7 @@ internal static class InspectionChecks
     public static IEnumerable<PreflightCheck> Run(ClusterView view) =>
     [
         .. Judge(Files, view.Nodes, ConfigurationOf, FilesPassed), .. Connections(view, view.Nodes, null), .. DiskSpace(view.Nodes),
-        .. NextStarts(view), .. view.Nodes.SelectMany(n => ReplacedProgram(view, n)),
+        .. NextStarts(view), .. view.Nodes.SelectMany(n => ReplacedProgram(view, n)), .. VersionChecks.Run(view),
     ];
 
     /// <summary>The checks of a planned failover: the old primary has to start, and every other node has to reload and follow the target.</summary>

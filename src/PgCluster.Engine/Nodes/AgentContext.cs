@@ -13,6 +13,7 @@ internal abstract class AgentContext(
     private readonly SemaphoreSlim _gate = new(1, 1);
     private readonly SemaphoreSlim _wake = new(0, 1);
     private (long At, TimeSpan For) _putOff;
+    private string? _versionWarning;
 
     public NodeConfig Self => self;
 
@@ -51,8 +52,17 @@ internal abstract class AgentContext(
     public virtual NodeReport Describe(PostgresStatus status) =>
         new(self.Name, status, version, time.GetUtcNow()) { Address = new PrimaryAddress(self.Host, self.Port).ToHostAndPort(), Place = PlaceOf(machine, self) };
 
-    public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken) =>
-        Status = Complete(await server.ProbeAsync(cancellationToken).ConfigureAwait(false));
+    public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken)
+    {
+        var status = Status = Complete(await server.ProbeAsync(cancellationToken).ConfigureAwait(false));
+        if (PostgresVersions.Warning(PostgresVersions.MajorOf(status.ServerVersion)) is { } warning && warning != _versionWarning)
+        {
+            _versionWarning = warning;
+            NodeLog.UntestedVersion(logger, warning, PostgresVersions.Remedy);
+        }
+
+        return status;
+    }
 
     /// <summary>Adds to a probe what the agent knows beyond the server's own answer.</summary>
     private protected virtual PostgresStatus Complete(PostgresStatus status) => status;

@@ -121,4 +121,7 @@ internal static partial class NodeLog
 
     [LoggerMessage(2090, LogLevel.Warning, "Could not write standby.signal in {Directory}: {Error}. Do not start this server by hand")]
     public static partial void NotMarkedDeposed(ILogger logger, string directory, string error);
+
+    [LoggerMessage(2091, LogLevel.Warning, "{Warning}; {Remedy}")]
+    public static partial void UntestedVersion(ILogger logger, string warning, string remedy);
 }

@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace PgCluster.Core.Postgres;
+namespace PgCluster.Core.Operations;
 
 /// <summary>The major versions of PostgreSQL that this release is tested with.</summary>
 internal static class PostgresVersions
