@@ -54,10 +54,14 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
         return ParseText(output);
     }
 
+    /// <summary>True for the file of a version that only its own pg_controldata can read.</summary>
+    internal static bool HasUnknownLayout(ReadOnlySpan<byte> bytes) =>
+        bytes.Length >= 512 && !KnownLayouts.Contains(MemoryMarshal.Read<uint>(bytes[8..]));
+
     /// <summary>Null when the layout is unknown or the checksum does not fit: cut short, or read in the middle of a write.</summary>
     internal static ControlFile? TryParse(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < 512 || !KnownLayouts.Contains(MemoryMarshal.Read<uint>(bytes[8..])) || !HasValidChecksum(bytes))
+        if (bytes.Length < 512 || HasUnknownLayout(bytes) || !HasValidChecksum(bytes))
         {
             return null;
         }

@@ -156,7 +156,8 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         {
             await (mode switch
             {
-                ShutdownMode.UntilCheckpoint => ShutdownCheckpoint.WaitAsync(postmaster, _options.DataDirectory, _time, cancellationToken),
+                ShutdownMode.UntilCheckpoint =>
+                    ShutdownCheckpoint.WaitAsync(postmaster, _options.DataDirectory, FindBinDirectory, _time, cancellationToken),
                 ShutdownMode.Fast => WaitForExitWithoutArchiverAsync(postmaster, cancellationToken),
                 _ => WaitForExitAsync(postmaster, cancellationToken),
             }).ConfigureAwait(false);
@@ -345,7 +346,8 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     private async Task WaitForExitWithoutArchiverAsync(ProcessIdentity postmaster, CancellationToken cancellationToken)
     {
         var exit = WaitForExitAsync(postmaster, cancellationToken);
-        var archiver = await ShutdownCheckpoint.WaitForAllButArchiverAsync(postmaster, exit, _options.DataDirectory, _time, cancellationToken)
+        var archiver = await ShutdownCheckpoint
+            .WaitForAllButArchiverAsync(postmaster, exit, _options.DataDirectory, FindBinDirectory, _time, cancellationToken)
             .ConfigureAwait(false);
         if (archiver?.Signal(UnixSignal.Kill) == true)
         {

@@ -8,11 +8,12 @@ namespace PgCluster.Adapters.Postgres;
 /// </summary>
 internal static class ReplayConflict
 {
-    // Of a lock it is known who holds it; of rows and pages only who may still see them.
+    // Of a lock it is known who holds it; of rows and pages only who may still see them. PostgreSQL 19 calls BufferPin BufferCleanup.
     private const string Sql = $"""
         WITH replay AS MATERIALIZED (
           SELECT pid, wait_event_type AS kind FROM pg_stat_activity
-          WHERE backend_type = 'startup' AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event LIKE 'RecoveryConflict%')),
+          WHERE backend_type = 'startup'
+            AND (wait_event_type = 'Lock' OR wait_event IN ('BufferPin', 'BufferCleanup') OR wait_event LIKE 'RecoveryConflict%')),
         blocking AS MATERIALIZED (
           SELECT s.pid, s.state FROM pg_stat_activity s, replay r
           WHERE s.backend_type = 'client backend' AND s.pid <> pg_backend_pid() AND s.application_name <> '{PostgresConnection.ApplicationName}' AND {AgentRights.MayEnd}

@@ -11,9 +11,11 @@ internal static class ShutdownCheckpoint
     private static readonly TimeSpan ArchiverGrace = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Waits until a primary that shuts down has written it, or else until the postmaster has ended.</summary>
-    internal static async Task WaitAsync(ProcessIdentity postmaster, string dataDirectory, TimeProvider time, CancellationToken cancellationToken)
+    internal static async Task WaitAsync(
+        ProcessIdentity postmaster, string dataDirectory, Func<string> findBinDirectory, TimeProvider time, CancellationToken cancellationToken)
     {
-        while (postmaster.IsRunning && ReadControl(dataDirectory) is not { State: ControlState.ShutDown })
+        while (postmaster.IsRunning && await ReadControlAsync(dataDirectory, findBinDirectory, time, cancellationToken).ConfigureAwait(false)
+            is not { State: ControlState.ShutDown })
         {
             await Task.Delay(BetweenLooks, time, cancellationToken).ConfigureAwait(false);
         }
@@ -21,12 +23,14 @@ internal static class ShutdownCheckpoint
 
     /// <summary>Waits for <paramref name="exit"/>, or until the shutdown has only its archiver left to wait for, and returns that process.</summary>
     internal static async Task<ProcessIdentity?> WaitForAllButArchiverAsync(
-        ProcessIdentity postmaster, Task exit, string dataDirectory, TimeProvider time, CancellationToken cancellationToken)
+        ProcessIdentity postmaster, Task exit, string dataDirectory, Func<string> findBinDirectory, TimeProvider time,
+        CancellationToken cancellationToken)
     {
         while (await Task.WhenAny(exit, Task.Delay(ArchiverGrace, time, cancellationToken)).ConfigureAwait(false) != exit)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (ReadControl(dataDirectory) is { IsClean: true } && Find(postmaster, "walsender") is null && Find(postmaster, "archiver") is { } archiver)
+            if (await ReadControlAsync(dataDirectory, findBinDirectory, time, cancellationToken).ConfigureAwait(false) is { IsClean: true }
+                && Find(postmaster, "walsender") is null && Find(postmaster, "archiver") is { } archiver)
             {
                 return archiver;
             }
@@ -44,13 +48,18 @@ internal static class ShutdownCheckpoint
     private static ProcessIdentity? Find(ProcessIdentity postmaster, string type) =>
         ProcessTree.ChildrenTitled(postmaster.Pid, type) is [var child, ..] ? child : null;
 
-    private static ControlFile? ReadControl(string dataDirectory)
+    private static async Task<ControlFile?> ReadControlAsync(
+        string dataDirectory, Func<string> findBinDirectory, TimeProvider time, CancellationToken cancellationToken)
     {
         try
         {
-            return ControlFile.TryParse(File.ReadAllBytes(Path.Combine(dataDirectory, "global", "pg_control")));
+            // A torn read of a known layout is repeated by the caller, which is faster than pg_controldata.
+            var bytes = File.ReadAllBytes(Path.Combine(dataDirectory, "global", "pg_control"));
+            return ControlFile.HasUnknownLayout(bytes)
+                ? await ControlFile.ReadAsync(dataDirectory, findBinDirectory, time, cancellationToken).ConfigureAwait(false)
+                : ControlFile.TryParse(bytes);
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or PgClusterException)
         {
             // The end of the postmaster says the same.
             return null;

@@ -189,6 +189,6 @@ internal sealed class UpstreamDetachment
     private static bool IsWaitOfReplay(string wait) =>
         wait is BetweenTries or "Activity RecoveryWalStream" or "Timeout RecoveryApplyDelay" or "IPC RecoveryPause"
         || wait.StartsWith("Lock ", StringComparison.Ordinal)
-        || wait.StartsWith("BufferPin ", StringComparison.Ordinal)
+        || wait is "BufferPin BufferPin" or "Buffer BufferCleanup"
         || wait.StartsWith("IPC RecoveryConflict", StringComparison.Ordinal);
 }

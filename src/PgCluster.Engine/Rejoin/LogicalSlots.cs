@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text.RegularExpressions;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Nodes;
@@ -12,6 +11,9 @@ internal static partial class LogicalSlots
 {
     /// <summary>The first major version whose standbys copy logical slots.</summary>
     public const int FirstVersion = 17;
+
+    // From this version on, a logical slot enables logical decoding with wal_level = replica.
+    private const int DecodesAtReplicaLevel = 19;
 
     // Consumers get a transaction when these standbys have it. Otherwise one could be ahead of the next primary after a crash, and skip what that one writes instead.
     private const string WaitedFor = "synchronized_standby_slots";
@@ -33,10 +35,15 @@ internal static partial class LogicalSlots
         }
         else if (server.UpstreamSlot is { Length: > 0 } && leaderSlots.Any(s => s.Logical))
         {
-            (wanted["hot_standby_feedback"], wanted["wal_level"]) = ("on", "logical");
+            wanted["hot_standby_feedback"] = "on";
+            var needsLevel = PostgresVersions.MajorOf(server.ServerVersion) < DecodesAtReplicaLevel;
+            if (needsLevel)
+            {
+                wanted["wal_level"] = "logical";
+            }
 
             // wal_level needs a restart. PostgreSQL 17.0 to 17.5 shuts down when slot synchronization starts before that.
-            if (server.ReplicationSettings.GetValueOrDefault("wal_level") == "logical")
+            if (!needsLevel || server.ReplicationSettings.GetValueOrDefault("wal_level") == "logical")
             {
                 wanted["sync_replication_slots"] = "on";
             }
@@ -58,8 +65,7 @@ internal static partial class LogicalSlots
     }
 
     /// <summary>Whether this server's standbys can copy logical slots at all.</summary>
-    public static bool CanBeCopied(PostgresStatus server) =>
-        int.TryParse(server.ServerVersion?.Split('.')[0], NumberStyles.None, CultureInfo.InvariantCulture, out var major) && major >= FirstVersion;
+    public static bool CanBeCopied(PostgresStatus server) => PostgresVersions.MajorOf(server.ServerVersion) >= FirstVersion;
 
     private static bool AreKept(ClusterConfig config, PostgresStatus server) => config.Rejoin is { Slots: true, LogicalSlots: true } && CanBeCopied(server);
 

@@ -193,6 +193,27 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         Assert.Equal(1L, await again.ExecuteScalarAsync(Token));
     }
 
+    [Fact]
+    [Trait("Run", "all")]
+    public async Task A_promotion_does_not_wait_for_a_reader_that_holds_a_buffer_pin()
+    {
+        await _lab.StartAsync("max_standby_streaming_delay = -1\nautovacuum = off", "pg01", "pg02");
+        await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 3) AS id");
+        await _lab.QueryAsync("pg01", "BEGIN; INSERT INTO t VALUES (4); ROLLBACK; CREATE TABLE flushed AS SELECT 1");
+        await _lab.CatchesUpAsync("pg02", "pg01", "SELECT count(*) FROM pg_class WHERE relname = 'flushed'");
+        await using var reader = await _lab.ConnectAsync("pg02");
+        await using var fetch = new NpgsqlCommand("BEGIN; DECLARE c CURSOR FOR SELECT * FROM t; FETCH c", reader);
+        await fetch.ExecuteNonQueryAsync(Token);
+
+        await _lab.QueryAsync("pg01", "VACUUM t");
+        await _lab.QueryAsync("pg01", "DROP TABLE flushed");
+        await Fixtures.Poll.UntilAsync("replay waits for the pin", async () => await _lab.QueryAsync(
+            "pg02", "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event_type LIKE 'Buffer%'") == "1");
+        await _lab["pg02"].DetachFromUpstreamAsync(TimeSpan.Zero, Token);
+
+        Assert.Equal(2, await _lab["pg02"].PromoteAsync(Token).WaitAsync(Fixtures.Poll.Budget, Token));
+    }
+
     /// <summary>What the seal watches has names that could change with a version.</summary>
     [Theory]
     [Trait("Run", "all")]

@@ -22,6 +22,7 @@ public sealed class LogicalSlotsTests
 
     [Theory]
     [InlineData("18.1", true, true, "hot_standby_feedback=on wal_level=logical")]
+    [InlineData("19.0", true, true, "hot_standby_feedback=on sync_replication_slots=on")]
     [InlineData("16.4", true, true, "")]
     [InlineData(null, true, true, "")]
     [InlineData("18.1", false, true, "")]
