@@ -13,14 +13,20 @@ internal sealed class Systemctl(TimeProvider time)
 
     public async Task<UnitState> ShowAsync(string unit, CancellationToken cancellationToken)
     {
-        var lines = (await RunAsync(["show", "--property=LoadState,ActiveState,UnitFileState", unit], QueryTimeout, cancellationToken)
-            .ConfigureAwait(false)).Split('\n');
+        var shown = (await ShowAsync("LoadState,ActiveState,UnitFileState", [unit], QueryTimeout, cancellationToken).ConfigureAwait(false))
+            .FirstOrDefault(new UnitProperties([]));
         return new(
-            IsInstalled: !lines.Contains("LoadState=not-found"),
-            IsMasked: lines.Contains("LoadState=masked"),
-            IsEnabled: lines.Contains("UnitFileState=enabled"),
-            IsActive: lines.Contains("ActiveState=active"));
+            IsInstalled: shown["LoadState"] != "not-found",
+            IsMasked: shown["LoadState"] == "masked",
+            IsEnabled: shown["UnitFileState"] == "enabled",
+            IsActive: shown["ActiveState"] == "active");
     }
+
+    /// <summary>The properties of each unit.</summary>
+    /// <param name="properties">Their names, with commas between them.</param>
+    public async Task<IReadOnlyList<UnitProperties>> ShowAsync(
+        string properties, IEnumerable<string> units, TimeSpan timeout, CancellationToken cancellationToken) => UnitProperties.Parse(
+            await RunAsync(["show", $"--property={properties}", "--", .. units], timeout, cancellationToken).ConfigureAwait(false));
 
     /// <summary>Runs a command that changes units, and waits for its jobs.</summary>
     public Task ChangeAsync(string[] arguments, CancellationToken cancellationToken) => RunAsync(arguments, JobTimeout, cancellationToken);
@@ -31,3 +37,15 @@ internal sealed class Systemctl(TimeProvider time)
 
 /// <summary>The state of a systemd unit.</summary>
 internal sealed record UnitState(bool IsInstalled, bool IsMasked, bool IsEnabled, bool IsActive);
+
+/// <summary>What systemctl show prints for one unit.</summary>
+internal sealed class UnitProperties(string[] lines)
+{
+    /// <summary>A property's value; empty when it was not printed.</summary>
+    public string this[string property] =>
+        lines.FirstOrDefault(line => line.StartsWith(property + "=", StringComparison.Ordinal))?[(property.Length + 1)..] ?? "";
+
+    /// <summary>Reads a paragraph of NAME=VALUE lines for each unit.</summary>
+    public static IReadOnlyList<UnitProperties> Parse(string shown) =>
+        [.. shown.Split("\n\n", StringSplitOptions.RemoveEmptyEntries).Select(paragraph => new UnitProperties(paragraph.Split('\n')))];
+}

@@ -1,3 +1,4 @@
+using PgCluster.Adapters.Hosts;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Nodes;
@@ -38,7 +39,8 @@ public sealed class NextStartChecksTests
         Assert.Equal("ServerCanStart", Assert.Single(Checks(null)).Name);
 
     private static HostUnits Parse(string shown, string serverUnit, string? debianUnit) =>
-        new SystemdUnits("/usr", "pgcluster-supervise.service", TimeProvider.System).Parse(shown.Replace('|', '\n'), 7, serverUnit, debianUnit);
+        new SystemdUnits("/usr", "pgcluster-supervise.service", TimeProvider.System)
+            .Classify(UnitProperties.Parse(shown.Replace('|', '\n')), 7, serverUnit, debianUnit);
 
     private static IEnumerable<PreflightCheck> Checks(HostUnits? units)
     {
