@@ -34,6 +34,9 @@ public sealed class AvailabilityQuorumTests(QuorumAvailabilityLab lab) : IClassF
         var nodes = await lab.SettledNodesAsync();
         await lab.WaitForListAsync(nodes[0], "both standbys are named", list => list.Standbys.Count == 2);
         await lab.InsertAsync(nodes[0], "twice", 300);
+
+        // One standby acknowledges a commit. If the other lacks it when both are lost, the election rightly has no winner.
+        await lab.UntilReplayedAsync();
         await lab.PowerOffAsync(nodes[0]);
         string? second = null;
         await Poll.UntilAsync("a standby has been promoted", async () =>
