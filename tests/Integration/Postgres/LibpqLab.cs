@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Text.RegularExpressions;
 using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Postgres;
@@ -69,9 +70,10 @@ public sealed class LibpqLab : IAsyncLifetime
                 continue;
             }
 
-            var path = Path.Combine(home, file.TrimEnd('!'));
-            File.WriteAllText(path, value is ['@', .. var source] ? File.ReadAllText(source) : value);
-            File.SetUnixFileMode(path, UnixFileMode.UserRead | (file.EndsWith('!') ? UnixFileMode.OtherRead : 0));
+            DurableFile.Write(
+                Path.Combine(home, file.TrimEnd('!')),
+                value is ['@', .. var source] ? File.ReadAllText(source) : value,
+                UnixFileMode.UserRead | (file.EndsWith('!') ? UnixFileMode.OtherRead : 0));
         }
 
         return variables;
