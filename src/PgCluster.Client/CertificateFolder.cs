@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using PgCluster.Adapters.Certificates;
+using PgCluster.Adapters.Process;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
@@ -18,6 +19,9 @@ internal sealed record CertificateHolder(string Name, string Role, IReadOnlyList
 /// <summary>A folder with a cluster's CA, and below it one for each host or person.</summary>
 internal sealed class CertificateFolder(string configFile, string path, TimeProvider time)
 {
+    /// <inheritdoc cref="CertificateAuthority.DefaultDays"/>
+    public const int DefaultDays = CertificateAuthority.DefaultDays;
+
     private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode Public = Private | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
 
@@ -140,20 +144,10 @@ internal sealed class CertificateFolder(string configFile, string path, TimeProv
     private static void Write(string file, string text, UnixFileMode mode, bool replace = true)
     {
         var (folder, beside) = (Path.GetDirectoryName(file)!, $"{file}.{Guid.NewGuid():n}");
-        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-        if (OperatingSystem.IsWindows())
-        {
-            Directory.CreateDirectory(folder);
-        }
-        else
-        {
-            Directory.CreateDirectory(folder, Private | UnixFileMode.UserExecute);
-            options.UnixCreateMode = mode;
-        }
-
+        _ = OperatingSystem.IsWindows() ? Directory.CreateDirectory(folder) : Directory.CreateDirectory(folder, Private | UnixFileMode.UserExecute);
         try
         {
-            using (var stream = new FileStream(beside, options))
+            using (var stream = NewFile.Create(beside, mode))
             {
                 stream.Write(Encoding.UTF8.GetBytes(text));
                 stream.Flush(flushToDisk: true);

@@ -34,6 +34,11 @@ Describe 'New-PgClusterCertificate' {
         $folder | Should -Not -Exist
     }
 
+    It 'warns of a lifetime that macOS rejects' {
+        New-PgClusterCertificate $file $folder -Name pg01 3>&1 | Should -Not -BeOfType Management.Automation.WarningRecord
+        "$(New-PgClusterCertificate $file $folder -Days 826 -WhatIf 3>&1)" | Should -Match 'macOS .* 825 days'
+    }
+
     It 'writes nothing with -WhatIf' {
         New-PgClusterCertificate $file $folder -WhatIf
         $folder | Should -Not -Exist

@@ -7,6 +7,9 @@ namespace PgCluster.Adapters.Certificates;
 /// <summary>Signs certificates with <paramref name="authority"/>, which has its key.</summary>
 internal sealed class CertificateAuthority(TimeProvider time, X509Certificate2 authority) : IDisposable
 {
+    /// <summary>The default lifetime of a host's certificate, and the longest that macOS accepts, also from a private CA.</summary>
+    public const int DefaultDays = 825;
+
     private const string ForServers = "1.3.6.1.5.5.7.3.1";
     private const string ForClients = "1.3.6.1.5.5.7.3.2";
     private static readonly TimeSpan Lifetime = TimeSpan.FromDays(3650);

@@ -1,6 +1,7 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using PgCluster.Adapters.Certificates;
 
 namespace PgCluster.Adapters.Grpc;
 
@@ -74,9 +75,8 @@ internal static class GrpcCertificates
             X509Certificate2 certificate = X509Certificate2.CreateFromPemFile(tls.CertFile, tls.KeyFile);
             if (OperatingSystem.IsWindows())
             {
-                // SChannel refuses a key that exists in memory only.
-                using X509Certificate2 ephemeral = certificate;
-                certificate = X509CertificateLoader.LoadPkcs12(ephemeral.Export(X509ContentType.Pkcs12), null);
+                using X509Certificate2 inMemory = certificate;
+                certificate = StoredKeys.OfProcess.Import(inMemory);
             }
 
             var chain = new X509Certificate2Collection();

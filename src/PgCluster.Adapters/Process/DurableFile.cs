@@ -100,13 +100,7 @@ internal static class DurableFile
         {
             // New, so that a link somebody put there is not followed: the directory may belong to another user.
             File.Delete(temporary);
-            var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, Share = FileShare.None };
-            if (!OperatingSystem.IsWindows())
-            {
-                options.UnixCreateMode = mode;
-            }
-
-            using (var stream = new FileStream(temporary, options))
+            using (var stream = NewFile.Create(temporary, mode))
             {
                 stream.Write(Encoding.UTF8.GetBytes(content));
                 stream.Flush(flush);

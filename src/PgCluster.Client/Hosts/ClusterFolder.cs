@@ -11,7 +11,7 @@ internal sealed class ClusterFolder(string path, TimeProvider time)
 {
     private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
-    private static readonly TimeSpan CertificateLifetime = TimeSpan.FromDays(825);
+    private static readonly TimeSpan CertificateLifetime = TimeSpan.FromDays(CertificateFolder.DefaultDays);
     private static readonly string[] CertificateFiles = ["ca.pem", "host.key", "host.pem"];
 
     // etcd has a CA of its own: a certificate for monitoring must not open it.

@@ -34,7 +34,7 @@ public sealed class NewPgClusterCertificateCommand : AsyncPgCmdlet
     /// <summary>How many days they last.</summary>
     [Parameter]
     [ValidateRange(1, 3650)]
-    public int Days { get; set; } = 825;
+    public int Days { get; set; } = CertificateFolder.DefaultDays;
 
     /// <summary>Renew those that are there.</summary>
     [Parameter]
@@ -51,6 +51,12 @@ public sealed class NewPgClusterCertificateCommand : AsyncPgCmdlet
         if (holders.Count == 0)
         {
             throw new PgClusterException(Reason.InvalidArgument, $"Nobody would get a certificate: {_file} has no nodes, poolers or operators{(Name is null ? "" : " that -Name matches")}.");
+        }
+
+        if (Days > CertificateFolder.DefaultDays)
+        {
+            pipeline.Warning($"macOS rejects server certificates that are valid for more than {CertificateFolder.DefaultDays} days, "
+                + "and reports a host name mismatch. Use a smaller -Days if a Mac will connect to the cluster.");
         }
 
         var what = $"Write {(Force ? "new" : "the missing")} certificates of {string.Join(", ", holders.Select(h => h.Name))} to {_path}";

@@ -5,16 +5,11 @@ namespace PgCluster.Core.Postgres;
 /// <summary>Finds PostgreSQL's programs.</summary>
 internal static class PostgresBinaries
 {
-    private static readonly (string Parent, string Prefix, string Suffix)[] Layouts =
+    internal static readonly (string Parent, string Prefix, string Suffix)[] Layouts =
     [
         ("/usr/lib/postgresql", "", "bin"), // Debian and Ubuntu
         ("/usr", "pgsql-", "bin"), // the PostgreSQL project's RPMs
     ];
-
-    /// <summary>Paths of a client program, which may be there without a server: those of the packages, then those on PATH.</summary>
-    public static IEnumerable<string> FindClients(string program) => Layouts.Where(l => Directory.Exists(l.Parent))
-        .SelectMany(l => Directory.GetDirectories(l.Parent, l.Prefix + "*").Select(directory => Path.Combine(directory, l.Suffix)))
-        .Concat(SearchPath()).Select(directory => Path.Combine(directory, program)).Where(File.Exists);
 
     /// <summary>Directory of postgres and its companions.</summary>
     /// <param name="major">The major version; the newest installed one when null.</param>
@@ -55,5 +50,5 @@ internal static class PostgresBinaries
 
     private static string? OnPath(string program) => SearchPath().FirstOrDefault(directory => File.Exists(Path.Combine(directory, program)));
 
-    private static string[] SearchPath() => (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries);
+    internal static string[] SearchPath() => (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries);
 }

@@ -10,13 +10,13 @@ internal sealed record SchemaTool(string Dump, int Major)
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);
 
     /// <summary>Path of pg_restore.</summary>
-    internal string Restore => Path.Combine(Path.GetDirectoryName(Dump)!, "pg_restore");
+    internal string Restore => ClientPrograms.Beside(Dump, "pg_restore");
 
     /// <summary>The one of this machine that fits servers of these major versions best; null when there is none.</summary>
     internal static async Task<SchemaTool?> FindAsync(int source, int target, TimeProvider time, CancellationToken cancellationToken)
     {
         var tools = new List<SchemaTool>();
-        foreach (var dump in PostgresBinaries.FindClients("pg_dump").TakeWhile(_ => !tools.Exists(t => t.Major == Math.Max(source, target))))
+        foreach (var dump in ClientPrograms.Find("pg_dump").TakeWhile(_ => !tools.Exists(t => t.Major == Math.Max(source, target))))
         {
             var said = await ProgramRunner.RunAsync(new ProgramCommand(dump, ["--version"]), Budget, time, cancellationToken).ConfigureAwait(false);
             if (ReadMajor(said.Output) is { } major)
