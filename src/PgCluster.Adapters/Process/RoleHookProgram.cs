@@ -26,6 +26,7 @@ internal sealed class RoleHookProgram : IRoleHook
         var command = new ProgramCommand(_roles.Hook[0], [.. _roles.Hook.Skip(1)])
         {
             Input = RolePlanJson.ToJson(plan),
+            MayLeaveChildren = true,
         };
         return ProgramRunner.RunCheckedAsync(command, Reason.InvalidConfiguration, _roles.HookTimeout, _time, cancellationToken);
     }

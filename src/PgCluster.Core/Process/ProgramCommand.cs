@@ -17,6 +17,9 @@ internal sealed record ProgramCommand(string FileName, IReadOnlyList<string> Arg
     /// <summary>What it reads from standard input; null for nothing. A program that is started detached reads nothing.</summary>
     public string? Input { get; init; }
 
+    /// <summary>True when exit code 0 is all that counts: the output, which a child may keep open, is then not waited for.</summary>
+    public bool MayLeaveChildren { get; init; }
+
     /// <summary>Who to run it as; null for this process's own user. Only root can name another.</summary>
     public OsAccount? Account { get; init; }
 

@@ -24,6 +24,11 @@ internal static class ProgramRunner
             var output = process.StandardOutput.ReadToEndAsync(deadline.Token);
             var error = process.StandardError.ReadToEndAsync(deadline.Token);
             await process.WaitForExitAsync(deadline.Token).ConfigureAwait(false);
+            if (command.MayLeaveChildren && process.ExitCode == 0)
+            {
+                return new ProgramResult(0, "", "");
+            }
+
             await input.ConfigureAwait(false);
             return new ProgramResult(process.ExitCode, await output.ConfigureAwait(false), await error.ConfigureAwait(false));
         }

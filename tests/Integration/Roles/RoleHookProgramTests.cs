@@ -31,6 +31,21 @@ public sealed class RoleHookProgramTests
     }
 
     [Fact]
+    public async Task A_child_that_it_leaves_behind_is_not_waited_for()
+    {
+        var file = Path.GetTempFileName();
+        try
+        {
+            var hook = Hook("sh", "-c", """while [ -e "$0" ]; do sleep 0.1; done &""", file);
+            await hook.RunAsync(Plan, TestContext.Current.CancellationToken);
+        }
+        finally
+        {
+            File.Delete(file);
+        }
+    }
+
+    [Fact]
     public async Task One_that_fails_is_quoted() => Assert.Contains(
         "no such rack", (await Assert.ThrowsAsync<PgClusterException>(() => Hook("sh", "-c", "echo no such rack >&2; exit 3").RunAsync(Plan, TestContext.Current.CancellationToken))).Message, StringComparison.Ordinal);
 
