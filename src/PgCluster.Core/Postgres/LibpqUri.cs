@@ -148,6 +148,7 @@ internal sealed class LibpqUri
     }
 
     /// <summary>The password as libpq finds it: in the URI, in PGPASSWORD, or in the password file; null when there is none.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: it is in a file that others can read.</exception>
     internal string? FindPassword()
     {
         var environment = _parameters.Environment;
@@ -159,7 +160,9 @@ internal sealed class LibpqUri
         var file = _parameters["passfile"] ?? environment.PasswordFile;
         var found = _hostNames.Select((host, i) => PasswordFile.Read(file, host, Servers[i].Port, EffectiveDatabase, EffectiveUser))
             .FirstOrDefault(password => password is { Length: > 0 });
-        return found;
+        return found is not null && environment.SharedAccess(file) != 0
+            ? throw LibpqParameters.Wrong($"the password file {file} has group or world access, so libpq ignores it; run chmod 600 on it")
+            : found;
     }
 
     /// <summary>The same database by another URI, when there is one. That is kept without its password, so the same role has this one's.</summary>

@@ -80,6 +80,7 @@ public sealed class LibpqConformanceTests(LibpqLab lab) : IClassFixture<LibpqLab
         (NoPassword, "", Refused),
         (NoPassword, "~/.pgpass=old-host:5432:postgres\n# note\n\n127.0.0.1:{tls}:postgres:ann:hush\r\n", Encrypted),
         (NoPassword, "~/.pgpass=*:{plain}:*:*:hush\n", Refused),
+        (NoPassword, "~/.pgpass!=*:*:*:*:hush\n", Refused),
         (NoPassword, "~/.pgpass=*:*:*:*:hush\n|PGPASSWORD=wrong", Refused),
         (NoPassword, "~/.pgpass=*:*:*:*:wrong\n|~/other=*:*:*:*:hush|PGPASSFILE={home}/other", Encrypted),
         ("postgresql://bob@127.0.0.1:{tls}/postgres", "~/.pgpass=*:*:*:bob:a\\:b\\\\c\n", "tls postgres bob on"),

@@ -110,6 +110,11 @@ public sealed class TrialTests(PublishingServers servers)
 
         var token = TestContext.Current.CancellationToken;
         await File.WriteAllLinesAsync(rules + ".pass", ["a stray line"], token);
+        if (!OperatingSystem.IsWindows())
+        {
+            File.SetUnixFileMode(rules + ".pass", UnixFileMode.UserRead | UnixFileMode.UserWrite);
+        }
+
         await File.WriteAllLinesAsync(rules, ["host all mover 127.0.0.0/8 scram-sha-256", .. await File.ReadAllLinesAsync(rules, token)], token);
         await own.Source.ExecuteAsync("ALTER SYSTEM SET max_slot_wal_keep_size = '1GB'");
         await own.Source.ExecuteAsync("SELECT pg_reload_conf()");
