@@ -16,6 +16,7 @@
     FormatsToProcess       = @('PgCluster.Format.ps1xml')
 
     CmdletsToExport        = @(
+        'Compare-PgDatabase'
         'Complete-PgSwitchover'
         'Add-PgClusterNode'
         'Connect-PgCluster'

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Runtime.CompilerServices;
 using Npgsql;
 using PgCluster.Engine.Switchover;
-using PgCluster.Engine.Topology;
 using PgCluster.Switchover;
 
 namespace PgCluster.Client;
@@ -12,6 +11,9 @@ namespace PgCluster.Client;
 /// </summary>
 internal sealed class SwitchoverClient : IAsyncDisposable
 {
+    private const string BothTakeWrites =
+        "a rollback has not reached its cutover, and the database that was left takes writes too -- if none is running, run it again";
+
     private readonly SwitchoverLimits _limits;
     private readonly TimeProvider _time;
     private readonly Guid _node = Guid.NewGuid();
@@ -53,17 +55,22 @@ internal sealed class SwitchoverClient : IAsyncDisposable
     /// <summary>Prepares both databases and remembers what is to be moved and how. Repeating it changes the options.</summary>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.StaleDatabase"/>: the source was switched away from already; <see cref="Reason.SwitchoverNotReady"/>: a run is in progress;
-    /// <see cref="Reason.PreflightFailed"/>: the two are the same database.
+    /// <see cref="Reason.PreflightFailed"/>: the two are the same database, or the move's tables would stop a subscriber.
     /// </exception>
     public async Task<SwitchoverStatus> DefineAsync(SwitchoverOptions options, CancellationToken cancellationToken)
     {
         var definition = new SwitchoverDefinition(Redact(options), SwitchoverEngine.Auto);
 
-        // Only whether they are one is asked here: no subscription is tried.
+        // Neither a subscription nor the schema is tried here.
         var facts = await _away.ReadFactsAsync(options with { Engine = SwitchoverEngine.Changelog, CopySchema = false, CopyRoles = false }, cancellationToken).ConfigureAwait(false);
         if (facts.SameDatabase)
         {
             throw new PgClusterException(Reason.PreflightFailed, $"source and target are the same database: {Source}");
+        }
+
+        if (SwitchoverPreflight.AllTablePublications(facts, options) is { Status: CheckStatus.Failed } published)
+        {
+            throw new PgClusterException(Reason.PreflightFailed, $"{published.Evidence} -- {published.Remedy}");
         }
 
         await _away.OnSourceAsync(async source =>
@@ -79,7 +86,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
                     break;
             }
 
-            await SwitchoverObjects.InstallAsync(source, [], cancellationToken).ConfigureAwait(false);
+            await InstallAsync(source).ConfigureAwait(false);
             if (row is { RunId: { } earlier } && _away.InterruptedIn(row) is null
                 && (await WayBack.ReadTablesAsync(source, earlier, cancellationToken).ConfigureAwait(false)).Count > 0)
             {
@@ -100,13 +107,37 @@ internal sealed class SwitchoverClient : IAsyncDisposable
                 definition = definition with { Engine = SwitchoverEngine.Auto, TargetId = null };
 
                 // What an interrupted run of other options left behind would be taken for this one's.
-                await _away.AbandonAsync(row, cancellationToken).ConfigureAwait(false);
+                await _away.Cleanup.AbandonAsync(row, cancellationToken).ConfigureAwait(false);
             }
 
             return await SwitchoverObjects.DefineAsync(source, null, definition.ToJson(), cancellationToken).ConfigureAwait(false);
         }).ConfigureAwait(false);
-        await _away.OnTargetAsync(target => SwitchoverObjects.InstallAsync(target, [], cancellationToken)).ConfigureAwait(false);
+        await _away.OnTargetAsync(InstallAsync).ConfigureAwait(false);
         return await GetStatusAsync(cancellationToken).ConfigureAwait(false);
+
+        async Task<bool> InstallAsync(NpgsqlConnection side)
+        {
+            await SwitchoverObjects.InstallAsync(side, [], cancellationToken).ConfigureAwait(false);
+            return await SwitchoverObjects.ShareAsync(side, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Compares the definitions of the two databases and, as far as the options say, their rows. No move has to be prepared.</summary>
+    /// <exception cref="PgClusterException">A database cannot be read, both are the same, or a schema or pattern matches nothing.</exception>
+    public async Task<IReadOnlyList<DatabaseDifference>> CompareAsync(SwitchoverOptions options, CancellationToken cancellationToken)
+    {
+        var facts = await _away.ReadFactsAsync(options with { Engine = SwitchoverEngine.Changelog }, cancellationToken).ConfigureAwait(false);
+        if (SwitchoverPreflight.RefusalOfComparison(facts, options) is { } refusal)
+        {
+            throw new PgClusterException(refusal.Reason, $"{refusal.Evidence} -- {refusal.Remedy}");
+        }
+
+        var comparison = new DatabaseComparison(_away.Databases, options);
+        return
+        [
+            .. await comparison.DefinitionsAsync(cancellationToken).ConfigureAwait(false),
+            .. options.Verify == SwitchoverVerify.None ? [] : await comparison.RowsAsync(_time, cancellationToken).ConfigureAwait(false),
+        ];
     }
 
     /// <summary>Looks at both databases and makes the plan. Changes nothing. An observer of the run that takes progress is told how far the copy is.</summary>
@@ -140,6 +171,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         var flow = wayBack is not null && (source.WasLeft || target.WasLeft) && !view.IsRunning
             ? await WayBack.CheckFlowAsync(way, source.RunId!.Value, cancellationToken).ConfigureAwait(false)
             : null;
+        var stopped = view.IsRunning ? [] : await way.OnSourceAsync(c => ApplicationSubscriptions.DescribeAsync(c, cancellationToken)).ConfigureAwait(false);
         return new SwitchoverStatus
         {
             SourceUri = ShownUris.Show(_away.From),
@@ -153,8 +185,11 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             WayBack = wayBack is not null && source.WasLeft && flow?.Status != CheckStatus.Failed,
             Lag = wayBack,
             Leader = view.IsRunning ? view.Leader : null,
-            LastStatus = words,
-            LastError = flow is { Status: not CheckStatus.Passed } ? $"{flow.Evidence} -- {flow.Remedy}" : view.LastError,
+            LastStatus = view.State == SwitchoverState.Done ? "" : words,
+            LastError = flow is { Status: not CheckStatus.Passed } ? $"{flow.Evidence} -- {flow.Remedy}"
+                : source.IsOpenedEarly || target.IsOpenedEarly ? BothTakeWrites
+                : stopped.Count > 0 ? $"an interrupted run did not restore this: {string.Join("; ", stopped)} -- ALTER SUBSCRIPTION … ENABLE"
+                : view.LastError,
             Progress = view.IsRunning ? progress : null,
             SourceVersion = sourceVersion,
             TargetVersion = targetVersion,
@@ -196,7 +231,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             await leader.ResetAsync(cancellationToken).ConfigureAwait(false);
         }
 
-        await _away.AbandonAsync(source, cancellationToken).ConfigureAwait(false);
+        await _away.Cleanup.AbandonAsync(source, cancellationToken).ConfigureAwait(false);
         await _away.OnSourceAsync(c => SwitchoverObjects.DefineAsync(c, null, source.Definition, cancellationToken)).ConfigureAwait(false);
     }
 
@@ -207,16 +242,14 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         var (source, target) = await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
         RefuseOtherTarget(source, target);
         var (old, taken) = source.WasLeft ? (source, _away) : (target, _home);
-        if (!old.WasLeft || old.RunId is not { } runId || old.Defined is not { } definition)
+        if (!old.WasLeft || old.RunId is null || old.Defined is not { } definition)
         {
             throw new PgClusterException(Reason.SwitchoverNotReady, "there is nothing to complete: neither database was switched away from");
         }
 
-        var catalog = await CatalogReader.ReadAsync(taken.Databases.Source, definition.Options, cancellationToken).ConfigureAwait(false);
-        var engine = taken.NewEngine(definition.Engine, catalog, definition.Options, RunLinks.Of(runId, taken.IsHome));
-        await using var engineGuard = engine.ConfigureAwait(false);
-        await engine.AbandonAsync(cancellationToken).ConfigureAwait(false);
-        await taken.OnSourceAsync(left => ReplicaTriggers.RestoreAsync(left, cancellationToken)).ConfigureAwait(false);
+        await (old.IsOpenedEarly
+            ? throw new PgClusterException(Reason.SwitchoverNotReady, BothTakeWrites)
+            : taken.Cleanup.CompleteAsync(old, definition, cancellationToken)).ConfigureAwait(false);
         return await GetStatusAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -316,7 +349,10 @@ internal sealed class SwitchoverClient : IAsyncDisposable
 
         facts = facts with { Resumes = new SwitchoverDefinition(options, options.Engine).GoesOnWith(interrupted) };
         var assessment = SwitchoverPreflight.Assess(facts, options);
-        return (new SwitchoverDefinition(options, assessment.Engine), _away, assessment.Checks);
+        PreflightCheck[] tried = assessment.Ready && !(facts.Resumes && options.CopySchema)
+            ? [await SchemaTrial.RunAsync(_away.Databases, options, _time, cancellationToken).ConfigureAwait(false)]
+            : [];
+        return (new SwitchoverDefinition(options, assessment.Engine), _away, [.. assessment.Checks, .. tried]);
     }
 
     private async Task<(SwitchoverDefinition, Direction, IReadOnlyList<PreflightCheck>)> CheckRollbackAsync(CancellationToken cancellationToken)
@@ -327,7 +363,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         var (from, to) = (way.Databases.SourceUri, way.Databases.TargetUri);
         var definition = old.Defined ?? now.Defined ?? throw _away.NotPrepared();
         long? lag = null;
-        if (old.WasLeft && now.Pointer == SwitchoverPointer.Idle && old.RunId == now.RunId)
+        if (old.WasLeft && !now.WasLeft && old.RunId == now.RunId)
         {
             lag = await way.ReadLagAsync(source.RunId, definition, cancellationToken).ConfigureAwait(false);
         }
@@ -340,6 +376,9 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             lag is { } behind
                 ? new("WayBack", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{to} is {behind} behind {from} ({definition.Engine})"))
                 : new("WayBack", CheckStatus.Failed, $"nothing flows from {from} to {to}", "the way back ends with Complete-PgSwitchover; move the application by a switchover of its own", Reason.SwitchoverNotReady),
+            await way.IsRunningAsync(cancellationToken).ConfigureAwait(false)
+                ? new("SourceState", CheckStatus.Failed, $"another run holds its lock in {from}", "wait for it or stop it with Stop-PgSwitchover", Reason.LockHeld)
+                : new("SourceState", CheckStatus.Passed, "no switchover is under way"),
             .. lag is null ? [] : await WayBack.CheckAsync(way, definition.Options, now.RunId!.Value, cancellationToken).ConfigureAwait(false),
         ];
         var options = way.WithUris(definition.Options) with

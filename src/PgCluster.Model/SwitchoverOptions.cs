@@ -33,6 +33,12 @@ public sealed record SwitchoverOptions
     /// <summary>Make the roles of the source's server that the target's lacks, with their passwords.</summary>
     public bool CopyRoles { get; init; }
 
+    /// <summary>Give every object to the role of <see cref="TargetUri"/> instead of to its owner on the source.</summary>
+    public bool NoOwner { get; init; }
+
+    /// <summary>Checks whose failure does not refuse the move.</summary>
+    public IReadOnlyList<SwitchoverRisk> Accept { get; init => field = value ?? []; } = [];
+
     /// <summary>Empty tables of the target that hold rows; otherwise rows there are a reason to refuse.</summary>
     public bool TruncateTarget { get; init; }
 
@@ -47,6 +53,22 @@ public sealed record SwitchoverOptions
 
     /// <summary>Keep the source following the target after the flip, so that there is a way back until the switchover is completed.</summary>
     public bool WayBack { get; init; } = true;
+}
+
+/// <summary>A check of a database move that fails for a known loss or disturbance, and that a user can accept.</summary>
+public enum SwitchoverRisk
+{
+    /// <summary>Definitions on the target differ from the source's.</summary>
+    Definitions,
+
+    /// <summary>Large objects are not all carried, or the old database continues to take writes to them.</summary>
+    LargeObjects,
+
+    /// <summary>A subscription continues to write to the old database.</summary>
+    Subscriptions,
+
+    /// <summary>A publication FOR ALL TABLES also publishes the tables of the move.</summary>
+    AllTablePublications,
 }
 
 /// <summary>How a switchover carries data from the source to the target.</summary>
@@ -81,7 +103,7 @@ public enum SwitchoverVerify
     /// <summary>Nothing.</summary>
     None = 0,
 
-    /// <summary>Row counts of every table, and checksums of about one row in a hundred.</summary>
+    /// <summary>Row counts of every table, and checksums of every row of a small table and of one row in a hundred of a large one.</summary>
     Sample,
 
     /// <summary>Row counts and checksums of every row.</summary>

@@ -42,6 +42,19 @@ BeforeAll {
         $text -join "`n"
     }
 
+    # Ends a move, and compares the definitions that pg_dump prints for both sides, without the move's own objects.
+    function Assert-SameSchema {
+        param([string] $Old, [string] $New)
+
+        $null = Complete-PgSwitchover $Old $New -Confirm:$false
+        $dumps = $Old, $New | ForEach-Object {
+            $lines = @(pg_dump --schema-only --exclude-schema pgcluster_switchover $_) -notmatch '^(--|\\(un)?restrict|$)'
+            $LASTEXITCODE | Should -Be 0
+            (($lines -join "`n") -split ";`n") -notmatch 'pgcluster_' -join ";`n"
+        }
+        $dumps[1] | Should -Be $dumps[0]
+    }
+
     # The error of a script that must change nothing on either side.
     function Get-RefusalOf {
         param([string[]] $Pair, [scriptblock] $Script)
@@ -155,6 +168,7 @@ Describe 'A switchover' -Tag Cluster {
         (Get-PgSwitchover $old $new).Lag | Should -Not -BeNullOrEmpty
         $status = Complete-PgSwitchover $old $new -Confirm:$false
         $status.Lag | Should -BeNullOrEmpty
+        Assert-SameSchema $old $new
         Test-PgSwitchover $old $new -Rollback -Limit $quick | Should -BeFalse
         Get-IdOf (Get-ErrorOf { Start-PgSwitchover $old $new -Rollback -Confirm:$false }) | Should -Be 'SwitchoverNotReady'
     }
@@ -222,6 +236,34 @@ Describe 'A switchover in the background' -Tag Cluster {
         $again.Error | Should -BeNullOrEmpty
         $again.Report.Outcome | Should -Be 'Succeeded'
         Invoke-Sql $new 'select count(*) from orders' | Should -Be 1001
+        Assert-SameSchema $old $new
+    }
+}
+
+Describe 'Compare-PgDatabase' -Tag Cluster {
+    BeforeAll { $old, $new = New-DatabasePair }
+
+    It 'returns nothing for equal definitions, and compares rows on request' {
+        Compare-PgDatabase $old $new | Should -BeNullOrEmpty
+        (Compare-PgDatabase $old $new -Verify Full -ExcludeTable public.parts).Name | Should -Be 'public.orders'
+    }
+
+    It 'returns both definitions of an object that differs, and changes nothing' {
+        Invoke-Sql $old 'create view totals as select count(*) from orders'
+        Invoke-Sql $new 'create view totals as select null::bigint as count'
+        $before = Get-DatabaseDump $new
+
+        $difference = Compare-PgDatabase $old $new
+
+        $difference | Should -BeOfType PgCluster.DatabaseDifference
+        "$difference" | Should -Be 'view public.totals: different on the target'
+        ($difference | Out-String -Width 200) | Should -Match '(?s)FROM public.orders.*NULL'
+        Get-DatabaseDump $new | Should -Be $before
+    }
+
+    It 'refuses a comparison that could not find anything' {
+        "$(Get-ErrorOf { Compare-PgDatabase $old $old })" | Should -Match 'the same database'
+        "$(Get-ErrorOf { Compare-PgDatabase $old $new -Schema shopp })" | Should -Match 'shopp'
     }
 }
 
@@ -238,6 +280,7 @@ Describe 'A switchover to a new server' -Tag Cluster {
         ($switchover | Start-PgSwitchover -Limit $quick -Wait -Confirm:$false).Outcome | Should -Be 'Succeeded'
 
         Invoke-Sql ("$empty/shop" -replace '//.*@', '//clerk:paperclip@') 'select count(*) from orders' | Should -Be 1000
+        Assert-SameSchema $old "$empty/shop"
     }
 }
 
@@ -262,6 +305,7 @@ Describe 'A switchover by the poolers of a cluster' -Tag Cluster {
             Invoke-Sql $playground.ClientUri 'select current_database()' | Should -Be 'app'
             Invoke-Sql $playground.ClientUri 'select count(*) from orders' | Should -Be 2
             (Get-PgPooler).State | Sort-Object -Unique | Should -Be 'Active'
+            Assert-SameSchema $app $next
         }
         finally {
             Disconnect-PgCluster $session

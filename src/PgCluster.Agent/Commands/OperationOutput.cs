@@ -67,7 +67,7 @@ internal static class OperationOutput
 }
 
 /// <summary>Says on standard error which step begins: with --json one line each, which a supervisor can follow.</summary>
-internal sealed class StepPrinter(bool json) : IOperationObserver, IProgress<SwitchoverProgress>
+internal sealed class StepPrinter(bool json) : IOperationObserver, IProgress<SwitchoverProgress>, IProgress<string>
 {
     private const int SecondsBetweenLines = 10;
 
@@ -78,6 +78,14 @@ internal sealed class StepPrinter(bool json) : IOperationObserver, IProgress<Swi
         if (!json && value.ElapsedSeconds >= _nextLine)
         {
             _nextLine = value.ElapsedSeconds + SecondsBetweenLines;
+            Console.Error.WriteLine($"  {value}");
+        }
+    }
+
+    public void Report(string value)
+    {
+        if (!json)
+        {
             Console.Error.WriteLine($"  {value}");
         }
     }

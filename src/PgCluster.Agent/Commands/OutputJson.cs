@@ -33,6 +33,7 @@ namespace PgCluster.Agent.Commands;
 [JsonSerializable(typeof(RepairPlan))]
 [JsonSerializable(typeof(RolePlan))]
 [JsonSerializable(typeof(SwitchoverStatus))]
+[JsonSerializable(typeof(IReadOnlyList<DatabaseDifference>), TypeInfoPropertyName = "DatabaseDifferences")]
 internal sealed partial class OutputJson : JsonSerializerContext
 {
     /// <summary>For a command's one answer.</summary>

@@ -13,10 +13,16 @@ internal static class SwitchoverCommand
     private static readonly Option<TimeSpan?> _lockTimeout = Limit("--lock-timeout", "How long to wait for writers when they are stopped.");
     private static readonly Option<TimeSpan?> _leaderTimeout = Limit("--leader-timeout", "After this time without a word from a run its nodes call it off.");
 
+    private static readonly Option<string[]> _schemas = new("--schema") { Description = "Only these schemas; else all.", DefaultValueFactory = _ => [] };
+    private static readonly Option<string[]> _excluded =
+        new("--exclude-table") { Description = "Tables to leave out, as schema.table with * and ?.", DefaultValueFactory = _ => [] };
+
+    private static readonly Option<bool> _noOwner = new("--no-owner") { Description = "On the target, every object belongs to the role of --target." };
+
     public static Command Create() => new("switchover", "Moves an application from one database to another, and back.")
     {
         _source, _target, _helloWindow, _lockTimeout, _leaderTimeout,
-        Define(), Start(), Status(), Stop(), Reset(), Complete(), Log(),
+        Define(), Start(), Status(), Stop(), Reset(), Complete(), Compare(), Log(),
     };
 
     private static Option<TimeSpan?> Limit(string name, string description)
@@ -43,31 +49,27 @@ internal static class SwitchoverCommand
     {
         var engine = new Option<SwitchoverEngine>("--engine") { Description = "How rows are carried." };
         var stop = new Option<SwitchoverStop>("--stop") { Description = "How clients are held back." };
-        var schemas = new Option<string[]>("--schema") { Description = "Only these schemas; else all.", DefaultValueFactory = _ => [] };
-        var excluded = new Option<string[]>("--exclude-table") { Description = "Tables to leave out, as schema.table with * and ?.", DefaultValueFactory = _ => [] };
         var copySchema = new Option<bool>("--copy-schema") { Description = "Bring the schema over with pg_dump." };
         var copyRoles = new Option<bool>("--copy-roles") { Description = "Make the roles that the target's server lacks, with their passwords." };
         var truncate = new Option<bool>("--truncate-target") { Description = "Empty tables of the target that hold rows." };
         var verify = new Option<SwitchoverVerify>("--verify") { Description = "What is compared before the flip.", DefaultValueFactory = _ => SwitchoverVerify.Sample };
         var jobs = new Option<int>("--jobs") { Description = "Tables copied at the same time.", DefaultValueFactory = _ => 2 };
         var noWayBack = new Option<bool>("--no-way-back") { Description = "Do not replicate from the new database to the old one." };
+        var accept = new Option<SwitchoverRisk[]>("--accept") { Description = "Checks whose failure does not refuse the move.", DefaultValueFactory = _ => [] };
         var command = new Command("define", "Prepares both databases and remembers what is to be moved.")
         {
-            engine, stop, schemas, excluded, copySchema, copyRoles, truncate, verify, jobs, noWayBack,
+            engine, stop, _schemas, _excluded, copySchema, copyRoles, _noOwner, truncate, verify, jobs, noWayBack, accept,
         };
         command.SetAction(async (parsed, cancellationToken) =>
         {
             await using var switchover = Open(parsed);
             Show(
                 await switchover.DefineAsync(
-                    new SwitchoverOptions
+                    Scope(parsed) with
                     {
-                        SourceUri = parsed.GetValue(_source)!,
-                        TargetUri = parsed.GetValue(_target)!,
                         Engine = parsed.GetValue(engine),
                         Stop = parsed.GetValue(stop),
-                        Schemas = parsed.GetValue(schemas)!,
-                        ExcludedTables = parsed.GetValue(excluded)!,
+                        Accept = parsed.GetValue(accept)!,
                         CopySchema = parsed.GetValue(copySchema),
                         CopyRoles = parsed.GetValue(copyRoles),
                         TruncateTarget = parsed.GetValue(truncate),
@@ -80,6 +82,44 @@ internal static class SwitchoverCommand
             return ExitCodes.Done;
         });
         return command;
+    }
+
+    private static SwitchoverOptions Scope(ParseResult parsed) => new()
+    {
+        SourceUri = parsed.GetValue(_source)!,
+        TargetUri = parsed.GetValue(_target)!,
+        Schemas = parsed.GetValue(_schemas)!,
+        ExcludedTables = parsed.GetValue(_excluded)!,
+        NoOwner = parsed.GetValue(_noOwner),
+    };
+
+    private static Command Compare()
+    {
+        var verify = new Option<SwitchoverVerify>("--verify") { Description = "How much of the rows is compared as well; none by default." };
+        var command = new Command("compare", "Lists what differs between the two databases. The exit code is 1 when something does.")
+        {
+            _schemas, _excluded, _noOwner, verify,
+        };
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            await using var switchover = Open(parsed);
+            var differences = await switchover.CompareAsync(Scope(parsed) with { Verify = parsed.GetValue(verify) }, cancellationToken);
+            if (parsed.GetValue(ConfigurationOptions.Json))
+            {
+                Output.Json(differences, OutputJson.Indented.DatabaseDifferences);
+            }
+            else
+            {
+                Console.Out.WriteLine(differences.Count == 0 ? "No differences." : string.Join(Environment.NewLine, differences.Select(Describe)));
+            }
+
+            return differences.Count == 0 ? ExitCodes.Done : ExitCodes.Failed;
+        });
+        return command;
+
+        static string Describe(DatabaseDifference difference) => $"{difference}{Side("source", difference.Source)}{Side("target", difference.Target)}";
+
+        static string Side(string name, string? text) => string.IsNullOrEmpty(text) ? "" : $"\n{name}: {text}".ReplaceLineEndings("\n    ");
     }
 
     private static Command Start()
@@ -102,7 +142,7 @@ internal static class SwitchoverCommand
                 Question = $"Move the application from {move.Plan.From} to {move.Plan.To}?",
                 ShowJson = (report, gap) => Output.Json(new MoveOutput(report, gap), OutputJson.Indented.MoveOutput),
                 Summary = report =>
-                    $"{report.Outcome}: {report.NewPrimary} is in charge; {report.DurationSeconds:0.000} s in all, writes stood still for {report.PausedSeconds ?? 0:0.000} s.",
+                    $"{report.Outcome}: {report.NewPrimary ?? "it is not known which database"} is in charge; {report.DurationSeconds:0.000} s in all, writes stood still for {report.PausedSeconds ?? 0:0.000} s.",
             }.RunAsync(cancellationToken);
         });
         return command;

@@ -5,7 +5,8 @@ using PgCluster.Cmdlets;
 namespace PgCluster.Commands;
 
 /// <summary>Shows an operation's steps as progress and verbose text, and knows whether it can still be undone.</summary>
-internal sealed class OperationProgress(CmdletPipeline pipeline, OperationPlan plan, string title) : IOperationObserver, IProgress<SwitchoverProgress>
+internal sealed class OperationProgress(CmdletPipeline pipeline, OperationPlan plan, string title)
+    : IOperationObserver, IProgress<SwitchoverProgress>, IProgress<string>
 {
     private const int ActivityId = 7301;
 
@@ -26,6 +27,13 @@ internal sealed class OperationProgress(CmdletPipeline pipeline, OperationPlan p
             CurrentOperation = step.Node,
             PercentComplete = phase != StepPhase.Run ? -1 : (step.Number - 1) * 100 / Math.Max(1, plan.Steps.Count),
         });
+    }
+
+    /// <summary>What the step is waiting for.</summary>
+    public void Report(string value)
+    {
+        pipeline.Progress(new ProgressRecord(ActivityId, title, value));
+        pipeline.Verbose(value);
     }
 
     /// <summary>How far a copy is, in place of its step.</summary>

@@ -8,7 +8,7 @@ public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
     private static readonly string[] OptionNames =
     [
         nameof(Engine), nameof(Stop), nameof(Schema), nameof(ExcludeTable), nameof(CopySchema), nameof(TruncateTarget), nameof(Verify), nameof(Jobs), nameof(MaxLag),
-        nameof(NoWayBack), nameof(CopyRoles), nameof(SourceUriForTarget), nameof(TargetUriForSource),
+        nameof(NoWayBack), nameof(CopyRoles), nameof(SourceUriForTarget), nameof(TargetUriForSource), nameof(NoOwner), nameof(Accept),
     ];
 
     /// <summary>How the data is carried; the preflight chooses when not given.</summary>
@@ -36,6 +36,15 @@ public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
     /// <summary>Make the roles that the target's server lacks.</summary>
     [Parameter]
     public SwitchParameter CopyRoles { get; set; }
+
+    /// <summary>Give every object to the role of the target's URI.</summary>
+    [Parameter]
+    public SwitchParameter NoOwner { get; set; }
+
+    /// <summary>Checks whose failure does not refuse the move.</summary>
+    [Parameter]
+    [ValidateNotNullOrEmpty]
+    public SwitchoverRisk[] Accept { get; set; } = [];
 
     /// <summary>Empty tables of the target that hold rows.</summary>
     [Parameter]
@@ -85,6 +94,8 @@ public abstract class SwitchoverOptionsCmdlet : SwitchoverCmdlet
         ExcludedTables = ExcludeTable,
         CopySchema = CopySchema,
         CopyRoles = CopyRoles,
+        NoOwner = NoOwner,
+        Accept = Accept,
         TruncateTarget = TruncateTarget,
         Verify = Verify,
         Jobs = Jobs,

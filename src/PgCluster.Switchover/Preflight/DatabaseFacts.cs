@@ -104,6 +104,9 @@ internal sealed record DatabaseFacts
     /// <summary>Roles that own something of what is moved or were granted something on it.</summary>
     public IReadOnlyList<string> UsedRoles { get; init; } = [];
 
+    /// <summary>Those of <see cref="UsedRoles"/> that were granted something on an object of another role.</summary>
+    public IReadOnlyList<string> Grantees { get; init; } = [];
+
     /// <summary>All schemas but the system's.</summary>
     public IReadOnlyList<string> Schemas { get; init; } = [];
 
@@ -125,6 +128,21 @@ internal sealed record DatabaseFacts
     /// <summary>Tables whose row security hides rows from the role.</summary>
     public IReadOnlyList<string> RowSecurity { get; init; } = [];
 
+    /// <summary>Tables whose row security applies to their owner too.</summary>
+    public IReadOnlyList<string> ForcedRowSecurity { get; init; } = [];
+
+    /// <summary>Whether the role is a superuser or has BYPASSRLS.</summary>
+    public bool BypassesRowSecurity { get; init; }
+
+    /// <summary>Tables and sequences that the options exclude.</summary>
+    public IReadOnlyList<string> Excluded { get; init; } = [];
+
+    /// <summary>Patterns of the options that exclude nothing.</summary>
+    public IReadOnlyList<string> UnmatchedExclusions { get; init; } = [];
+
+    /// <summary>Tables that autovacuum works on to prevent wraparound.</summary>
+    public IReadOnlyList<string> WraparoundVacuums { get; init; } = [];
+
     /// <summary>Tables that hold rows; those which the role cannot read are left out.</summary>
     public IReadOnlyList<string> NotEmpty { get; init; } = [];
 
@@ -137,7 +155,7 @@ internal sealed record DatabaseFacts
     /// <summary>Columns whose values are oids of this database's objects, as schema.table.column (type).</summary>
     public IReadOnlyList<string> OidColumns { get; init; } = [];
 
-    /// <summary>Event triggers that are enabled.</summary>
+    /// <summary>Event triggers that fire in the sessions of a move.</summary>
     public IReadOnlyList<string> EventTriggers { get; init; } = [];
 
     /// <summary>A digest of the verifier of each role that may log in; empty for others than a superuser.</summary>
@@ -151,6 +169,18 @@ internal sealed record DatabaseFacts
 
     /// <summary>Publications and subscriptions that are not ours.</summary>
     public IReadOnlyList<string> Publications { get; init; } = [];
+
+    /// <summary>Publications FOR ALL TABLES.</summary>
+    public IReadOnlyList<string> AllTablePublications { get; init; } = [];
+
+    /// <summary>Whether the database has a slot that reads publications, those of moves aside.</summary>
+    public bool HasSubscribers { get; init; }
+
+    /// <summary>Enabled subscriptions that write to what is moved.</summary>
+    public IReadOnlyList<string> Subscriptions { get; init; } = [];
+
+    /// <summary>Those of <see cref="Subscriptions"/> that the role cannot disable.</summary>
+    public IReadOnlyList<string> ForeignSubscriptions { get; init; } = [];
 
     /// <summary>Large objects, counted up to a million.</summary>
     public long LargeObjects { get; init; }
@@ -179,7 +209,7 @@ internal sealed record DatabaseFacts
     /// <summary>Settings by which the server gives up a slot that is not read, with their values.</summary>
     public IReadOnlyList<string> SlotLimits { get; init; } = [];
 
-    /// <summary>Locks that the server has room for.</summary>
+    /// <summary>max_locks_per_transaction, times the sessions that the server allows.</summary>
     public int MaxLocks { get; init; } = int.MaxValue;
 
     /// <summary>Settings and rights of the database itself.</summary>
@@ -202,6 +232,12 @@ internal sealed record DatabaseFacts
 
     /// <summary>Whether the role may make a subscription.</summary>
     public bool MaySubscribe => Superuser || (Major >= 16 && CanSubscribe && CanCreate);
+
+    /// <summary>Whether logical slots can be created. PostgreSQL 19 turns logical decoding on with the first one.</summary>
+    public bool CanDecode => WalLevel == "logical" || (WalLevel == "replica" && Major >= 19);
+
+    /// <summary>Locks that the server has room for. PostgreSQL 19 needs twice the setting for the same room.</summary>
+    public int LockRoom => Major >= 19 ? MaxLocks / 2 : MaxLocks;
 
     /// <summary>Major version.</summary>
     public int Major => VersionNumber / 10000;

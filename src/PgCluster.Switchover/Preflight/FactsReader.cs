@@ -36,7 +36,9 @@ internal static class FactsReader
           (SELECT count(*)::int FROM pg_subscription WHERE subenabled AND NOT (subdbid = d.oid AND subname LIKE 'pgcluster%')),
           current_setting('max_locks_per_transaction')::int * (current_setting('max_connections')::int + current_setting('max_prepared_transactions')::int),
           ARRAY (SELECT name || ' = ' || current_setting(name) FROM pg_settings
-            WHERE (name = 'max_slot_wal_keep_size' AND setting <> '-1') OR (name = 'idle_replication_slot_timeout' AND setting <> '0'))
+            WHERE (name = 'max_slot_wal_keep_size' AND setting <> '-1') OR (name = 'idle_replication_slot_timeout' AND setting <> '0')),
+          r.rolsuper OR r.rolbypassrls,
+          EXISTS (SELECT FROM pg_replication_slots WHERE datoid = d.oid AND plugin = 'pgoutput' AND slot_name NOT LIKE 'pgcluster\_%')
         FROM pg_database d, pg_roles r WHERE d.datname = current_database() AND r.rolname = current_user
         """;
 
@@ -59,7 +61,8 @@ internal static class FactsReader
           has_schema_privilege(n.oid, 'USAGE') AND CASE WHEN c.relkind = 'S' THEN has_sequence_privilege(c.oid, 'UPDATE')
             ELSE has_table_privilege(c.oid, 'INSERT') AND has_table_privilege(c.oid, 'UPDATE') AND has_table_privilege(c.oid, 'DELETE')
               AND has_table_privilege(c.oid, 'TRUNCATE') END,
-          c.relkind = 'r' AND row_security_active(c.oid), coalesce((SELECT s.spcname::text FROM pg_tablespace s WHERE s.oid = c.reltablespace), '')
+          c.relkind = 'r' AND row_security_active(c.oid), coalesce((SELECT s.spcname::text FROM pg_tablespace s WHERE s.oid = c.reltablespace), ''),
+          c.relrowsecurity AND c.relforcerowsecurity
         FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
         WHERE c.relkind IN ('r', 'S', 'm', 'f') AND c.relpersistence <> 't' AND {CatalogReader.Wanted}
         ORDER BY 1
@@ -77,10 +80,12 @@ internal static class FactsReader
           UNION ALL
           SELECT n.nspowner, n.nspacl FROM pg_namespace n
           WHERE n.nspname NOT IN ('information_schema', 'pgcluster_switchover') AND n.nspname NOT LIKE 'pg\_%'
-            AND (cardinality(@schemas) = 0 OR n.nspname = ANY (@schemas)))
-        SELECT DISTINCT r.rolname::text FROM (SELECT owner FROM used UNION SELECT a.grantee FROM used, aclexplode(used.acl) AS a) AS u
-          JOIN pg_roles r ON r.oid = u.owner
-        WHERE r.rolname NOT LIKE 'pg\_%' ORDER BY 1
+            AND (cardinality(@schemas) = 0 OR n.nspname = ANY (@schemas))
+          UNION SELECT lomowner, lomacl FROM (SELECT * FROM pg_largeobject_metadata WHERE cardinality(@schemas) = 0 LIMIT 1000000) AS m)
+        SELECT r.rolname::text, bool_or(u.granted)
+        FROM (SELECT owner, false FROM used UNION ALL SELECT a.grantee, a.grantee <> owner FROM used, aclexplode(used.acl) AS a) AS u (role, granted)
+          JOIN pg_roles r ON r.oid = u.role
+        WHERE r.rolname NOT LIKE 'pg\_%' GROUP BY 1 ORDER BY 1
         """;
 
     private const string OidColumns = $"""
@@ -95,7 +100,8 @@ internal static class FactsReader
     private const string Triggers = $"SELECT n.nspname || '.' || c.relname || '.' || g.tgname FROM {ReplicaTriggers.Active} ORDER BY 1";
 
     private const string EventTriggers = $"""
-        SELECT e.evtname::text FROM pg_event_trigger e WHERE e.evtenabled <> 'D' AND e.evtname <> '{WriteFence.TriggerName}'
+        SELECT e.evtname::text FROM pg_event_trigger e WHERE e.evtname <> '{RefusalTriggers.Name}'
+          AND e.evtenabled IN ('A', CASE current_setting('session_replication_role') WHEN 'replica' THEN 'R' ELSE 'O' END::"char")
           AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_event_trigger'::regclass AND d.objid = e.oid AND d.deptype = 'e')
         ORDER BY 1
         """;
@@ -105,6 +111,19 @@ internal static class FactsReader
         UNION ALL SELECT 'subscription ' || subname FROM pg_subscription
           WHERE subname NOT LIKE 'pgcluster%' AND subdbid = (SELECT oid FROM pg_database WHERE datname = current_database())
         ORDER BY 1
+        """;
+
+    private const string Subscriptions = $"SELECT s.subname::text, pg_has_role(s.subowner, 'USAGE') FROM {ApplicationSubscriptions.Enabled} ORDER BY 1";
+
+    private const string Exclusions = $"""
+        SELECT place::int, n.nspname || '.' || c.relname FROM unnest(@excluded) WITH ORDINALITY AS e (pattern, place)
+          JOIN (pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace) ON n.nspname || '.' || c.relname LIKE pattern
+        WHERE c.relkind IN ('r', 'S', 'm') AND {SchemaOutline.WantedSchema} ORDER BY 2
+        """;
+
+    private const string WraparoundVacuums = """
+        SELECT v.relid::regclass::text FROM pg_stat_progress_vacuum v JOIN pg_stat_activity a USING (pid)
+        WHERE v.datname = current_database() AND a.query LIKE '%(to prevent wraparound)' ORDER BY 1
         """;
 
     private const string Logins = "SELECT rolname::text, hashtext(concat(rolpassword))::text FROM pg_authid WHERE rolcanlogin";
@@ -214,7 +233,7 @@ internal static class FactsReader
         }
 
         // Without a cause in the network it is the login that the driver gave up: no password, or not the protection that was asked for.
-        : facts with { Problem = e is NpgsqlException { InnerException: null } ? DatabaseProblem.Denied : DatabaseProblem.Unreachable, ProblemText = SwitchoverSession.MessageOf(e) };
+        : facts with { Problem = e is NpgsqlException { InnerException: null } ? DatabaseProblem.Denied : DatabaseProblem.Unreachable, ProblemText = DriverError.Describe(e) };
 
     private static async Task<DatabaseFacts> PathAsync(NpgsqlDataSource database, DatabaseFacts facts, CancellationToken cancellationToken)
     {
@@ -264,6 +283,8 @@ internal static class FactsReader
                 UsedApplyWorkers = row.GetInt32(22),
                 MaxLocks = row.GetInt32(23),
                 SlotLimits = row.GetFieldValue<string[]>(24),
+                BypassesRowSecurity = row.GetBoolean(25),
+                HasSubscribers = row.GetBoolean(26),
             };
         }).ConfigureAwait(false);
         if (facts.VersionNumber < 120000)
@@ -273,9 +294,12 @@ internal static class FactsReader
 
         var relations = await ListAsync(Relations, row => (
             Name: row.GetString(0), Kind: row.GetString(1), Owned: row.GetBoolean(2), Trigger: row.GetBoolean(3), Read: row.GetBoolean(4),
-            Write: row.GetBoolean(5), Hides: row.GetBoolean(6), Tablespace: row.GetString(7))).ConfigureAwait(false);
+            Write: row.GetBoolean(5), Hides: row.GetBoolean(6), Tablespace: row.GetString(7), Forced: row.GetBoolean(8))).ConfigureAwait(false);
         var carried = relations.Where(r => r.Kind is "r" or "S").ToList();
         var catalog = await CatalogReader.ReadAsync(database, options, cancellationToken).ConfigureAwait(false);
+        var roles = await FlaggedAsync(UsedRoles).ConfigureAwait(false);
+        var subscriptions = await FlaggedAsync(Subscriptions).ConfigureAwait(false);
+        var excluded = await ListAsync(Exclusions, row => (Pattern: options.ExcludedTables[row.GetInt32(0) - 1], Name: row.GetString(1))).ConfigureAwait(false);
         return facts with
         {
             State = hasState
@@ -289,7 +313,15 @@ internal static class FactsReader
                 .ConfigureAwait(false),
             Roles = await NamesAsync("SELECT rolname::text FROM pg_roles ORDER BY 1").ConfigureAwait(false),
             Logins = facts.Superuser ? await PairsAsync(Logins).ConfigureAwait(false) : facts.Logins,
-            UsedRoles = await NamesAsync(UsedRoles).ConfigureAwait(false),
+            UsedRoles = [.. roles.Select(r => r.Name)],
+            Grantees = [.. roles.Where(r => r.Flag).Select(r => r.Name)],
+            Subscriptions = [.. subscriptions.Select(s => s.Name)],
+            ForeignSubscriptions = [.. subscriptions.Where(s => !s.Flag).Select(s => s.Name)],
+            AllTablePublications = await NamesAsync("SELECT pubname::text FROM pg_publication WHERE puballtables ORDER BY 1").ConfigureAwait(false),
+            Excluded = [.. excluded.Select(e => e.Name).Distinct()],
+            UnmatchedExclusions = [.. options.ExcludedTables.Except(excluded.Select(e => e.Pattern))],
+            WraparoundVacuums = await NamesAsync(WraparoundVacuums).ConfigureAwait(false),
+            ForcedRowSecurity = [.. carried.Where(r => r.Forced).Select(r => r.Name)],
             Schemas = await NamesAsync(SchemaNames).ConfigureAwait(false),
             Catalog = catalog,
             Changes = hasState ? await SchemaOutline.SinceKeptAsync(connection, catalog.Outline, cancellationToken).ConfigureAwait(false) : null,
@@ -314,6 +346,8 @@ internal static class FactsReader
         Task<List<T>> ListAsync<T>(string sql, Func<NpgsqlDataReader, T> read) => FactsReader.ListAsync(connection, sql, options, read, cancellationToken);
 
         Task<List<string>> NamesAsync(string sql) => ListAsync(sql, row => row.GetString(0));
+
+        Task<List<(string Name, bool Flag)>> FlaggedAsync(string sql) => ListAsync(sql, row => (row.GetString(0), row.GetBoolean(1)));
 
         async Task<IReadOnlyDictionary<string, string>> PairsAsync(string sql) =>
             (await ListAsync(sql, row => (row.GetString(0), row.GetString(1))).ConfigureAwait(false)).ToDictionary(p => p.Item1, p => p.Item2);

@@ -18,8 +18,9 @@ internal static partial class SwitchoverPreflight
     ];
 
     private static PreflightCheck Roles(SwitchoverFacts facts, SwitchoverOptions options) => !options.CopyRoles
-        ? Some("Roles", options.CopySchema ? CheckStatus.Failed : CheckStatus.Warning, [.. facts.Source.UsedRoles.Except(facts.Target.Roles)],
-            "roles that own or use what is moved and do not exist on the target", "use CopyRoles, or CREATE ROLE on the target")
+        ? Some("Roles", options.CopySchema ? CheckStatus.Failed : CheckStatus.Warning,
+            [.. (options.NoOwner ? facts.Source.Grantees : facts.Source.UsedRoles).Except(facts.Target.Roles)],
+            "roles that own or use what is moved and do not exist on the target", "use CopyRoles, or CREATE ROLE on the target; with NoOwner no owner is needed")
         : facts.RoleProblem is { } problem
             ? Fail("Roles", problem, "connect as a superuser, or make that role on the target yourself")
             : Some("Roles", CheckStatus.Warning, RoleTransfer.Missing(facts.Source.Roles, facts.Target.Roles),
@@ -37,7 +38,8 @@ internal static partial class SwitchoverPreflight
         var made = options.CopyRoles ? RoleTransfer.Missing(source.Roles, target.Roles) : [];
         var brings = DatabaseMove.BringsSettings(options);
         yield return Some("DatabaseSettings", CheckStatus.Warning,
-            [.. source.Settings.Except(target.Settings).Where(s => !made.Any(s.HoldsEverywhereFor) && !(brings && target.Superuser && s.IsBroughtTo(target.Settings))).Select(s => s.Name)],
+            [.. source.Settings.Except(target.Settings)
+                .Where(s => s.IsWantedBy(options) && !made.Any(s.HoldsEverywhereFor) && !(brings && target.Superuser && s.IsBroughtTo(target.Settings))).Select(s => s.Name)],
             "settings and rights of the source's database that the target lacks or has otherwise"
                 + (brings && !target.Superuser ? $"; the run sets only those that {target.User} may" : ""),
             @"set them on the target where the application needs them: \drds and \l+ in psql show them");
@@ -58,8 +60,6 @@ internal static partial class SwitchoverPreflight
         yield return Some("MutableChecks", CheckStatus.Warning, source.MutableChecks,
             "checks whose functions may read other tables: their rows are copied last, and have to pass them again",
             "if the target refuses a row, correct it on the source, or drop the check until the switchover is over");
-        yield return Some("UnknownEncoding", CheckStatus.Warning, [.. source.Catalog.Tables.Where(t => source.Encoding == "SQL_ASCII" && !t.Binary).Select(t => $"{t.Name}")],
-            "tables of a SQL_ASCII database that have to travel as text, where bytes that are no UTF-8 are refused", "convert such values first, or exclude the tables");
         yield return Locks(source, target);
     }
 
@@ -70,9 +70,10 @@ internal static partial class SwitchoverPreflight
         var needed = fenced + (3 * source.Catalog.Tables.Count);
 
         // A server takes locks beyond its limit from spare memory, about as many again.
-        return Some("Locks", fenced > 2L * source.MaxLocks ? CheckStatus.Failed : CheckStatus.Warning,
-            [.. new[] { source, target }.Where(side => needed > side.MaxLocks).Select(side => Invariant($"{side.Address} ({side.MaxLocks})"))],
+        return Some("Locks", fenced > 2L * source.LockRoom ? CheckStatus.Failed : CheckStatus.Warning,
+            [.. new[] { source, target }.Where(side => needed > side.LockRoom).Select(side => Invariant($"{side.Address} ({side.LockRoom})"))],
             Invariant($"servers with room for fewer than the {needed} locks that {source.Catalog.Tables.Count} tables may take in one transaction"),
-            Invariant($"raise max_locks_per_transaction until it, times max_connections, is at least {needed} (needs a restart)"));
+            Invariant($"raise max_locks_per_transaction until it, times max_connections, is at least {needed}, or twice that from PostgreSQL 19 on")
+                + " (needs a restart)");
     }
 }

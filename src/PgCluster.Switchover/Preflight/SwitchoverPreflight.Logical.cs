@@ -18,7 +18,7 @@ internal static partial class SwitchoverPreflight
             "unlogged tables, which logical replication does not carry", "exclude them, ALTER TABLE … SET LOGGED, or use the changelog engine");
         yield return Some("LogicalKeys", CheckStatus.Warning, [.. facts.Source.Catalog.Tables.Where(WithoutIdentity).Select(t => $"{t.Name}")],
             "tables without a replica identity get REPLICA IDENTITY FULL: each update and delete searches the whole table on the target",
-            "give them a primary key, or exclude them");
+            "give them a primary key, or REPLICA IDENTITY USING INDEX with a unique index, or exclude them");
         yield return Ownership("LogicalOwnership", facts.Source);
         if (options.WayBack)
         {
@@ -71,7 +71,7 @@ internal static partial class SwitchoverPreflight
     private static PreflightCheck Publisher(string name, DatabaseFacts side, int slots)
     {
         List<string> missing = [];
-        if (side.WalLevel != "logical")
+        if (!side.CanDecode)
         {
             missing.Add($"wal_level is {side.WalLevel}, not logical (needs a restart)");
         }
@@ -97,7 +97,7 @@ internal static partial class SwitchoverPreflight
         }
 
         return Needs(name, side, missing,
-            Invariant($"wal_level logical, {side.MaxSlots - side.UsedSlots} slots and {side.MaxSenders - side.UsedSenders} WAL senders free"));
+            Invariant($"wal_level {side.WalLevel}, {side.MaxSlots - side.UsedSlots} slots and {side.MaxSenders - side.UsedSenders} WAL senders free"));
     }
 
     private static PreflightCheck Subscriber(string name, DatabaseFacts side, DatabaseFacts publisher)

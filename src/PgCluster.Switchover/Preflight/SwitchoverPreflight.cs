@@ -48,6 +48,11 @@ internal static partial class SwitchoverPreflight
             reasons);
     }
 
+    /// <summary>The failed check that makes a comparison of the two databases meaningless; null when there is none.</summary>
+    public static PreflightCheck? RefusalOfComparison(SwitchoverFacts facts, SwitchoverOptions options) => Assess(facts, options).Checks.FirstOrDefault(
+        c => c is { Status: CheckStatus.Failed, Name: "SourceReachable" or "TargetReachable" or "SameDatabase" or "SourceDirect" or "TargetDirect" }
+            or { Status: CheckStatus.Failed, Name: "Versions" or "Schemas" or "ExcludedTables" });
+
     private static (SwitchoverEngine Engine, IReadOnlyList<string> Reasons) Choose(
         SwitchoverEngine asked, PreflightCheck[] logical, PreflightCheck[] changelog)
     {
@@ -113,7 +118,9 @@ internal static partial class SwitchoverPreflight
             : facts.Target.Major < facts.Source.Major
                 ? Warn(Name, evidence + ": back to an older major version, where types, functions and settings of the newer one are missing",
                     "try the application and the schema on the older version first")
-                : Pass(Name, evidence);
+                : PostgresVersions.Warning(facts.Target.Major) is { } untested
+                    ? Warn(Name, $"{evidence}: {untested}", PostgresVersions.Remedy)
+                    : Pass(Name, evidence);
     }
 
     private static PreflightCheck Writable(string name, DatabaseFacts side) => side.InRecovery
@@ -137,9 +144,10 @@ internal static partial class SwitchoverPreflight
 
     private static IEnumerable<PreflightCheck> ChangelogChecks(SwitchoverFacts facts, SwitchoverOptions options)
     {
-        yield return Some("ChangelogKeys", CheckStatus.Failed, [.. facts.Source.Catalog.Tables.Where(t => t.Key.Count == 0).Select(t => $"{t.Name}")],
+        yield return Some("ChangelogKeys", CheckStatus.Failed,
+            [.. facts.Source.Catalog.Tables.Where(t => t.Key.Count == 0).Select(t => $"{t.Name}{(t.HasDeferrableKey ? " (its primary key is deferrable)" : "")}")],
             "tables without a key, whose changed rows cannot be named",
-            "give them a primary key or REPLICA IDENTITY USING INDEX, exclude them, or use the logical engine");
+            "give them a primary key that is not deferrable or REPLICA IDENTITY USING INDEX, exclude them, or use the logical engine");
         yield return Triggers("ChangelogSource", facts.Source);
         yield return Silent("ChangelogTarget", facts.Target);
         if (options.WayBack)
@@ -171,6 +179,9 @@ internal static partial class SwitchoverPreflight
             "GRANT SELECT on them, or exclude them");
         yield return Some("RowSecurity", CheckStatus.Failed, source.RowSecurity, $"tables of which row security hides rows from {source.User}",
             "connect as a role with BYPASSRLS, or as their owner");
+        yield return Some("TargetRowSecurity", CheckStatus.Failed, target.BypassesRowSecurity ? [] : [.. source.ForcedRowSecurity.Union(target.RowSecurity)],
+            $"tables whose row security would apply to {target.User} on the target, which then cannot write the carried rows",
+            "connect to the target as a role with BYPASSRLS");
         yield return options.CopySchema && !target.CanCreate
             ? Fail("TargetRights", $"{target.User} may not CREATE a schema in {target.Address}", "GRANT CREATE ON DATABASE, or connect as its owner")
             : Some("TargetRights", CheckStatus.Failed, target.NotWritable, $"objects that {target.User} may not write on the target",
@@ -264,43 +275,6 @@ internal static partial class SwitchoverPreflight
         return left.AsSpan().SequenceCompareTo(right);
     }
 
-    private static IEnumerable<PreflightCheck> LossChecks(SwitchoverFacts facts, SwitchoverOptions options)
-    {
-        var (source, target) = (facts.Source, facts.Target);
-        yield return source.LargeObjects > 0
-            ? Warn("LargeObjects", Invariant($"{source.LargeObjects}{(source.LargeObjects >= 1_000_000 ? " or more" : "")} large objects are not carried"),
-                "move them yourself, or do without")
-            : Pass("LargeObjects", "none");
-        yield return Some("MaterializedViews", CheckStatus.Warning, source.MaterializedViews, "materialized views are filled once, after the copy",
-            "REFRESH MATERIALIZED VIEW on the target after the flip where they have to be newer");
-        yield return Some("ForeignTables", CheckStatus.Warning, source.ForeignTables, "foreign tables: their rows stay where they are",
-            "see that the target's server reaches them");
-        yield return Some("OidColumns", CheckStatus.Warning, source.OidColumns,
-            "columns that may hold oids of the source's objects, which are others on the target",
-            "reg* types are carried by name; plain oids need a look");
-        yield return Some("SourceEventTriggers", CheckStatus.Warning, source.EventTriggers,
-            "event triggers of the source fire when the run makes or drops its own objects",
-            "see that they let that pass");
-        yield return Some("TargetEventTriggers", CheckStatus.Warning, target.EventTriggers,
-            "event triggers of the target fire when the run makes or drops objects there",
-            "see that they let that pass");
-        yield return Muted("TargetTriggers", target);
-        if (options.WayBack)
-        {
-            yield return Muted("SourceTriggers", source);
-        }
-
-        yield return Some("Tablespaces", CheckStatus.Warning, options.CopySchema ? source.Tablespaces : [],
-            "tablespaces of the source are not brought over: all lies in the default one",
-            "move tables afterwards, or bring the schema over yourself");
-        yield return Some("Publications", CheckStatus.Warning, source.Publications, "publications and subscriptions of the source are not brought over",
-            "create them on the target after the switchover");
-        foreach (var check in ForeignKeys(source))
-        {
-            yield return check;
-        }
-    }
-
     private static PreflightCheck Muted(string name, DatabaseFacts side) => Some(name, CheckStatus.Failed,
         [.. side.ReplicaTriggers.Where(t => side.NotOwned.Any(table => t.StartsWith(table + ".", StringComparison.Ordinal)))],
         $"triggers ENABLE ALWAYS or REPLICA would act on carried rows a second time, and {side.User} may not mute them", "connect as the owner of their tables");
@@ -332,6 +306,9 @@ internal static partial class SwitchoverPreflight
             : hidden.Length > 0
                 ? Warn("LongestTransaction", $"none seen over {LongTransaction.TotalSeconds:0} s{hidden}", "let the role see all sessions")
                 : Pass("LongestTransaction", source.LongestTransaction is { } some ? Invariant($"{some.Seconds:0.0} s") : "none");
+        yield return Some("Vacuum", CheckStatus.Warning, source.WraparoundVacuums,
+            "tables that are being vacuumed to prevent wraparound: PostgreSQL does not cancel that, and the run waits for it",
+            "start when pg_stat_progress_vacuum no longer shows them");
         yield return Some("PreparedTransactions", CheckStatus.Failed,
             [.. source.Prepared.Select(p => Invariant($"{p.Name} of {p.User} in {p.Database} ({p.Seconds:0} s)"))],
             "prepared transactions, for which the run would wait until somebody ends them", "COMMIT PREPARED or ROLLBACK PREPARED");

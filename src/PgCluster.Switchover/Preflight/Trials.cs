@@ -55,7 +55,7 @@ internal static class Trials
     internal static async Task<DatabaseFacts> OfSubscriptionAsync(
         NpgsqlConnection connection, DatabaseFacts subscriber, DatabaseFacts publisher, string uri, string? uriForOther, CancellationToken cancellationToken)
     {
-        if (!subscriber.MaySubscribe || subscriber.ReadOnly || publisher is not { WalLevel: "logical", UriForOtherProblem: "" })
+        if (!subscriber.MaySubscribe || subscriber.ReadOnly || publisher is not { CanDecode: true, UriForOtherProblem: "" })
         {
             return subscriber;
         }

@@ -134,13 +134,8 @@ internal sealed class ChangeSync : IAsyncDisposable
             cancellationToken).ConfigureAwait(false);
     }
 
-    private Task PipeAsync(NpgsqlConnection source, string query, string into, bool binary, CancellationToken cancellationToken)
-    {
-        var format = binary ? "binary" : "text";
-        return CopyPipe.RunAsync(
-            source, $"COPY ({query}) TO STDOUT (FORMAT {format})", _target, $"COPY {into} FROM STDIN (FORMAT {format})", binary, sent: null,
-            cancellationToken);
-    }
+    private Task PipeAsync(NpgsqlConnection source, string query, string into, bool binary, CancellationToken cancellationToken) =>
+        CopyPipe.RunAsync(source, $"({query})", _target, into, binary, freeze: false, sent: null, cancellationToken);
 
     private async Task VacuumAsync(CancellationToken cancellationToken)
     {

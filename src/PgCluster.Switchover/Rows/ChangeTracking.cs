@@ -1,5 +1,4 @@
 using System.Globalization;
-using Microsoft.Extensions.Logging;
 using Npgsql;
 
 namespace PgCluster.Switchover;
@@ -12,7 +11,7 @@ namespace PgCluster.Switchover;
 /// CREATE TRIGGER waits for every transaction that has written to the table, and every later statement sees the trigger. So once it is there,
 /// what it did not log is committed and in every snapshot taken from then on: there is no need to wait for transactions that are merely old.
 /// </remarks>
-internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider time, ILogger logger)
+internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider time)
 {
     /// <summary>Log of changes: tbl is the oid of the table, key the text of its key's columns, NULL for TRUNCATE.</summary>
     internal const string Log = $"{CatalogReader.OwnSchema}.change_log";
@@ -20,9 +19,6 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
     private const string Run = $"{CatalogReader.OwnSchema}.change_run";
     internal const string RowTrigger = "zz_pgcluster_change_log";
     private const string TruncateTrigger = "zz_pgcluster_change_log_truncate";
-
-    // Whoever waits for a lock makes everyone who comes after wait as well: so wait this long only, and come again.
-    private const string LockTimeout = "SET LOCAL lock_timeout = '200ms'";
 
     // A trigger that somebody disabled, even for a moment, is not ENABLE ALWAYS any more: ENABLE TRIGGER makes it an ordinary one.
     private const string Present = """
@@ -38,16 +34,6 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
         WHERE f.nspname = 'pgcluster_switchover' AND NOT t.tgisinternal AND t.tgname IN ('zz_pgcluster_change_log', 'zz_pgcluster_change_log_truncate')
         ORDER BY 1, 2
         """;
-
-    private const string Blockers = """
-        SELECT coalesce(string_agg(DISTINCT
-          l.pid || ' (' || coalesce(nullif(a.application_name, ''), a.usename::text, 'prepared transaction') || ')', ', '), '')
-        FROM pg_locks l LEFT JOIN pg_stat_activity a USING (pid)
-        WHERE l.relation = {0} AND l.granted AND l.database = (SELECT oid FROM pg_database WHERE datname = current_database())
-          AND l.mode IN ('RowExclusiveLock', 'ShareUpdateExclusiveLock', 'ShareLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock')
-        """;
-
-    private static readonly TimeSpan _retryAfter = TimeSpan.FromMilliseconds(300);
 
     // The text of these is the same whatever the session's settings; of all others it is made under fixed ones, which costs a little at each change.
     private static readonly string[] _plainTypes =
@@ -245,36 +231,7 @@ internal sealed class ChangeTracking(NpgsqlDataSource database, TimeProvider tim
             cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Runs statements in a transaction that locks a table, again and again until the lock is available without waiting long.</summary>
-    private async Task LockedAsync(NpgsqlConnection connection, TableName table, string[] statements, CancellationToken cancellationToken)
-    {
-        while (true)
-        {
-            try
-            {
-                await Sql.ExecuteAsync(
-                    connection,
-                    ["BEGIN", LockTimeout, "SET LOCAL statement_timeout = 0",
-                        $"LOCK TABLE ONLY {table.Sql} IN SHARE ROW EXCLUSIVE MODE", .. statements, "COMMIT"],
-                    cancellationToken).ConfigureAwait(false);
-                return;
-            }
-            catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.LockNotAvailable or PostgresErrorCodes.DeadlockDetected)
-            {
-                await Sql.ExecuteAsync(connection, "ROLLBACK", cancellationToken).ConfigureAwait(false);
-            }
-            catch (PostgresException e) when (e.SqlState is PostgresErrorCodes.UndefinedTable or PostgresErrorCodes.UndefinedObject)
-            {
-                // Dropped meanwhile, and its triggers with it. One that has to be tracked is found missing later.
-                await Sql.ExecuteAsync(connection, "ROLLBACK", cancellationToken).ConfigureAwait(false);
-                return;
-            }
-
-            var sessions = await Sql.QueryAsync(
-                connection, Blockers.Replace("{0}", $"to_regclass({TableName.Literal(table.Sql)})", StringComparison.Ordinal), row => row.GetString(0),
-                cancellationToken).ConfigureAwait(false);
-            SwitchoverDataLog.LockBusy(logger, table.ToString(), sessions.FirstOrDefault() ?? "");
-            await Task.Delay(_retryAfter, time, cancellationToken).ConfigureAwait(false);
-        }
-    }
+    /// <summary>A table that was dropped meanwhile is passed over: one that has to be tracked is found missing later.</summary>
+    private Task LockedAsync(NpgsqlConnection connection, TableName table, string[] statements, CancellationToken cancellationToken) =>
+        TableLocks.RunAsync(connection, table.Sql, string.Join(';', statements), time, cancellationToken);
 }

@@ -21,8 +21,8 @@ internal sealed class ChangelogEngine(
     private static readonly TimeSpan _shortSync = TimeSpan.FromMilliseconds(250);
 
     private readonly IFencedSource? _fence = fence;
-    private readonly ChangeTracking _onSource = new ChangeTracking(databases.Source, time, logger);
-    private readonly ChangeTracking _onTarget = new ChangeTracking(databases.Target, time, logger);
+    private readonly ChangeTracking _onSource = new(databases.Source, time);
+    private readonly ChangeTracking _onTarget = new(databases.Target, time);
     private SwitchoverCatalog? _catalog;
     private ChangeSync? _sync;
     private bool _targetTracked;
@@ -78,7 +78,7 @@ internal sealed class ChangelogEngine(
         while (true)
         {
             var start = time.GetTimestamp();
-            changes += await SyncAsync(fenced: null, cancellationToken).ConfigureAwait(false);
+            changes += await TableLocks.RepeatAsync(() => SyncAsync(fenced: null, cancellationToken)).ConfigureAwait(false);
             rounds++;
             var took = time.GetElapsedTime(start);
 
@@ -95,7 +95,7 @@ internal sealed class ChangelogEngine(
         {
             // Now, because it takes locks and catalog writes that clients would wait for later. It logs nothing before the flip: only our sessions write there.
             await TrackTargetAsync(cancellationToken).ConfigureAwait(false);
-            changes += await SyncAsync(fenced: null, cancellationToken).ConfigureAwait(false);
+            changes += await TableLocks.RepeatAsync(() => SyncAsync(fenced: null, cancellationToken)).ConfigureAwait(false);
         }
 
         return Invariant($"{changes} changes applied in {rounds} syncs and {time.GetElapsedTime(began).TotalSeconds:0.0} s");

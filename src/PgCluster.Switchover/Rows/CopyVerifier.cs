@@ -9,6 +9,9 @@ namespace PgCluster.Switchover;
 /// </summary>
 internal static class CopyVerifier
 {
+    /// <summary>Tables up to this size are compared in full: a sample of a small table may have no row.</summary>
+    internal const long SmallTableBytes = 16 << 20;
+
     private const int SampledOneIn = 100;
 
     // Names of objects are printed with their schema when none is on the path.
@@ -87,7 +90,7 @@ internal static class CopyVerifier
     internal static string Statement(SwitchoverTable table, SwitchoverVerify mode)
     {
         var row = Hash(table.CopiedColumns.Select(c => c.Name));
-        var chosen = mode == SwitchoverVerify.Sample && table.Key.Count > 0 ? $"{Hash(table.Key)} % {SampledOneIn} = 0" : "true";
+        var chosen = mode == SwitchoverVerify.Sample && table is { Key.Count: > 0, Bytes: > SmallTableBytes } ? $"{Hash(table.Key)} % {SampledOneIn} = 0" : "true";
         return $"SELECT count(*), count(*) FILTER (WHERE {chosen}), coalesce(sum({row}) FILTER (WHERE {chosen}), 0)::text FROM ONLY {table.Name.Sql} AS r";
     }
 

@@ -7,7 +7,8 @@ namespace PgCluster.Switchover;
 /// taken a snapshot. TRUNCATE empties a table for older snapshots too, so a table that differs and was rewritten since is looked at again, and one that is
 /// truncated faster than it can be read at last while its writers wait.
 /// </summary>
-internal sealed class LiveVerification(SwitchoverSite site, SwitchoverDatabases databases, SwitchoverOptions options, TimeProvider time)
+internal sealed class LiveVerification(
+    SwitchoverSite site, SwitchoverDatabases databases, SwitchoverOptions options, TimeSpan longestStop, TimeProvider time)
 {
     private const int Looks = 4;
 
@@ -64,54 +65,67 @@ internal sealed class LiveVerification(SwitchoverSite site, SwitchoverDatabases 
     private async Task<(CopyVerification Found, HashSet<TableName> Rewritten)> LookAsync(
         IReadOnlyList<SwitchoverTable> tables, Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken)
     {
-        var began = time.GetTimestamp();
-        await using var fence = (await FenceAsync(drain, cancellationToken).ConfigureAwait(false)).ConfigureAwait(false);
-        var source = await SnapshotGroup.OpenAsync(databases.Source, options.Jobs, cancellationToken).ConfigureAwait(false);
-        await using var sourceGuard = source.ConfigureAwait(false);
-        var target = await SnapshotGroup.OpenAsync(databases.Target, options.Jobs, cancellationToken).ConfigureAwait(false);
-        await using var targetGuard = target.ConfigureAwait(false);
-        var sourceFiles = await FilesAsync(databases.Source, tables, cancellationToken).ConfigureAwait(false);
-        var targetFiles = await FilesAsync(databases.Target, tables, cancellationToken).ConfigureAwait(false);
-        await site.UnfenceAsync(cancellationToken).ConfigureAwait(false);
-        _held += time.GetElapsedTime(began);
+        SnapshotGroup? source = null, target = null;
+        try
+        {
+            var (sourceFiles, targetFiles) = await WhileWritersWaitAsync(drain, async token =>
+            {
+                source = await SnapshotGroup.OpenAsync(databases.Source, options.Jobs, token).ConfigureAwait(false);
+                target = await SnapshotGroup.OpenAsync(databases.Target, options.Jobs, token).ConfigureAwait(false);
+                return (await FilesAsync(databases.Source, tables, token).ConfigureAwait(false), await FilesAsync(databases.Target, tables, token).ConfigureAwait(false));
+            }, cancellationToken).ConfigureAwait(false);
 
-        var found = await CopyVerifier.CompareAsync(
-            source.Connections, target.Connections, tables, options.Verify, time, cancellationToken).ConfigureAwait(false);
-        sourceFiles.SymmetricExceptWith(await FilesAsync(databases.Source, tables, cancellationToken).ConfigureAwait(false));
-        targetFiles.SymmetricExceptWith(await FilesAsync(databases.Target, tables, cancellationToken).ConfigureAwait(false));
-        return (found, [.. sourceFiles.Concat(targetFiles).Select(f => f.Table)]);
+            var found = await CopyVerifier.CompareAsync(
+                source!.Connections, target!.Connections, tables, options.Verify, time, cancellationToken).ConfigureAwait(false);
+            sourceFiles.SymmetricExceptWith(await FilesAsync(databases.Source, tables, cancellationToken).ConfigureAwait(false));
+            targetFiles.SymmetricExceptWith(await FilesAsync(databases.Target, tables, cancellationToken).ConfigureAwait(false));
+            return (found, [.. sourceFiles.Concat(targetFiles).Select(f => f.Table)]);
+        }
+        finally
+        {
+            foreach (var group in new[] { source, target }.OfType<SnapshotGroup>())
+            {
+                await group.DisposeAsync().ConfigureAwait(false);
+            }
+        }
     }
 
     /// <summary>Compares while writers wait, in the session that keeps them waiting: any other would queue behind a TRUNCATE that waits.</summary>
-    private async Task<CopyVerification> LookStillAsync(
-        IReadOnlyList<SwitchoverTable> tables, Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken)
+    private Task<CopyVerification> LookStillAsync(
+        IReadOnlyList<SwitchoverTable> tables, Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken) =>
+        WhileWritersWaitAsync(drain, async token =>
+        {
+            var target = await SnapshotGroup.OpenAsync(databases.Target, 1, token).ConfigureAwait(false);
+            await using var targetGuard = target.ConfigureAwait(false);
+            CopyVerification? found = null;
+            await site.UseAsync(async source => found = await CopyVerifier.CompareAsync(
+                [source], target.Connections, tables, options.Verify, time, token).ConfigureAwait(false)).ConfigureAwait(false);
+            return found!;
+        }, cancellationToken);
+
+    /// <summary>Stops writers, drains, and does the work. Writers continue however that ends.</summary>
+    private async Task<T> WhileWritersWaitAsync<T>(
+        Func<CancellationToken, Task<string>> drain, Func<CancellationToken, Task<T>> work, CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
-        await using var fence = (await FenceAsync(drain, cancellationToken).ConfigureAwait(false)).ConfigureAwait(false);
-        var target = await SnapshotGroup.OpenAsync(databases.Target, 1, cancellationToken).ConfigureAwait(false);
-        await using var targetGuard = target.ConfigureAwait(false);
-        CopyVerification? found = null;
-        await site.UseAsync(async source => found = await CopyVerifier.CompareAsync(
-            [source], target.Connections, tables, options.Verify, time, cancellationToken).ConfigureAwait(false)).ConfigureAwait(false);
-        await site.UnfenceAsync(cancellationToken).ConfigureAwait(false);
-        _held += time.GetElapsedTime(began);
-        return found!;
-    }
-
-    private async Task<Unfence> FenceAsync(Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken)
-    {
-        await site.FenceAsync(cancellationToken).ConfigureAwait(false);
-        var fence = new Unfence(site);
+        using var limit = new TimeLimit(longestStop, time, cancellationToken);
         try
         {
-            using var fenced = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, site.FenceLost);
+            await site.FenceAsync(limit.Token).ConfigureAwait(false);
+            limit.Restart(longestStop);
+            using var fenced = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, site.FenceLost);
             await drain(fenced.Token).ConfigureAwait(false);
-            return fence;
+            return await work(fenced.Token).ConfigureAwait(false);
         }
-        catch
+        catch (OperationCanceledException e) when (limit.IsOver)
         {
-            await fence.DisposeAsync().ConfigureAwait(false);
-            throw;
+            throw new PgClusterException(
+                Reason.StepTimeout, Invariant($"writers were released after {longestStop.TotalSeconds:0.###} s, before both sides were in step"), e);
+        }
+        finally
+        {
+            await site.UnfenceAsync(CancellationToken.None).ConfigureAwait(false);
+            _held += time.GetElapsedTime(began);
         }
     }
 
@@ -122,12 +136,6 @@ internal sealed class LiveVerification(SwitchoverSite site, SwitchoverDatabases 
             database, "SELECT ordinality, coalesce(pg_relation_filenode(to_regclass(name)), 0) FROM unnest(@names) WITH ORDINALITY AS t (name)",
             row => (tables[(int)row.GetInt64(0) - 1].Name, row.GetFieldValue<uint>(1)), cancellationToken,
             ("names", tables.Select(t => t.Name.Sql).ToArray())).ConfigureAwait(false)];
-
-    /// <summary>Writers go on, however the comparison ends.</summary>
-    private sealed class Unfence(SwitchoverSite site) : IAsyncDisposable
-    {
-        public async ValueTask DisposeAsync() => await site.UnfenceAsync(CancellationToken.None).ConfigureAwait(false);
-    }
 }
 
 /// <summary>Connections to one database whose transactions all see the same moment: REPEATABLE READ with one exported snapshot, read only.</summary>

@@ -44,6 +44,10 @@ internal sealed class LogicalEngine(
         (settings.Host, settings.Port) = await SwitchoverDatabases.ServerOfAsync(databases.SourceUri, databases.Source, cancellationToken).ConfigureAwait(false);
         settings.TargetSessionAttributes = null;
         settings.Options = SessionDefaults.Options(databases.SourceUri, await Sql.MajorAsync(databases.Source, cancellationToken).ConfigureAwait(false));
+        settings.ApplicationName = await Sql.ScalarAsync(databases.Source, "SHOW application_name", cancellationToken).ConfigureAwait(false);
+
+        // A new slot waits for the server's open transactions, however long they take.
+        settings.CommandTimeout = 0;
         _slotOwner = new LogicalReplicationConnection(settings.ConnectionString);
         await _slotOwner.Open(cancellationToken).ConfigureAwait(false);
         var slot = await _slotOwner.CreatePgOutputReplicationSlot(

@@ -121,7 +121,11 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
 
         var connection = await to.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
-        await Sql.ExecuteAsync(connection, Subscriptions.Create(connection, name, publisher), cancellationToken).ConfigureAwait(false);
+
+        // From PostgreSQL 16 on a worker applies changes as each table's owner, and refuses a table that forces row security on that owner.
+        var asOwner = connection.PostgreSqlVersion.Major >= 16 && await Sql.ScalarAsync<bool>(
+            connection, "SELECT EXISTS (SELECT FROM pg_class WHERE relforcerowsecurity)", cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, Subscriptions.Create(connection, name, publisher, asOwner), cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Lets PostgreSQL copy the tables that the publication has and the subscription has not, and waits until all are in step.</summary>
@@ -259,10 +263,11 @@ internal sealed class LogicalLink(string name, NpgsqlDataSource from, NpgsqlData
 
     private async Task<(long Lag, string Confirmed, bool Active)> LookAsync(CancellationToken cancellationToken)
     {
+        // A slot that is being created has no position yet.
         var looks = await Sql.QueryAsync(
             from,
             $"""
-            SELECT pg_wal_lsn_diff(pg_current_wal_lsn(), confirmed_flush_lsn)::bigint, confirmed_flush_lsn::text, active
+            SELECT coalesce(pg_wal_lsn_diff(pg_current_wal_lsn(), confirmed_flush_lsn)::bigint, 0), concat(confirmed_flush_lsn), active
             FROM pg_replication_slots WHERE slot_name = {Literal}
             """,
             row => (row.GetInt64(0), row.GetString(1), row.GetBoolean(2)),
@@ -335,7 +340,7 @@ internal sealed class ApplyWatch(TimeProvider time)
 internal static class Subscriptions
 {
     /// <summary>Subscribes to the publication and the slot of that name. The server connects to the publisher at once.</summary>
-    internal static string Create(NpgsqlConnection subscriber, string name, LibpqUri publisher)
+    internal static string Create(NpgsqlConnection subscriber, string name, LibpqUri publisher, bool runAsOwner = false)
     {
         var superuser = Sql.IsSuperuser(subscriber);
         var info = ConnectionInfo.TryParse(publisher.ToConnectionInfo(name))!.With("options", SessionDefaults.Options(publisher, major: 0));
@@ -343,6 +348,7 @@ internal static class Subscriptions
         // A superuser's subscription may use the server's password file; anybody else's has to hold the password.
         info = superuser ? info : info.With("password", publisher.FindPassword() ?? "");
         return $"{Sql.Unlogged(subscriber)}CREATE SUBSCRIPTION {TableName.Quote(name)} CONNECTION {TableName.Literal(info.ToString())} PUBLICATION {TableName.Quote(name)} "
-            + $"WITH (create_slot = false, slot_name = {TableName.Literal(name)}, copy_data = false, enabled = true)";
+            + $"WITH (create_slot = false, slot_name = {TableName.Literal(name)}, copy_data = false, enabled = true"
+            + (runAsOwner ? ", run_as_owner = true)" : ")");
     }
 }

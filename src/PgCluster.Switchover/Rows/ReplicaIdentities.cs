@@ -10,11 +10,6 @@ internal static class ReplicaIdentities
 {
     private const string Memory = "pgcluster_switchover.replica_identity";
 
-    // Each takes its table's strongest lock for a moment; a long queue behind it would be a stop of its own.
-    private const string LockTimeout = "SET LOCAL lock_timeout = '500ms'";
-
-    private const int Attempts = 60;
-
     /// <summary>Sets what is missing; returns how many tables are published by their whole rows.</summary>
     internal static async Task<int> EnsureAsync(
         NpgsqlDataSource side, IReadOnlyList<SwitchoverTable> tables, TimeProvider time, CancellationToken cancellationToken)
@@ -39,7 +34,7 @@ internal static class ReplicaIdentities
                     side,
                     $"INSERT INTO {Memory} VALUES ({TableName.Literal(table.Name.Sql)}, '{table.ReplicaIdentity}') ON CONFLICT DO NOTHING; "
                         + $"ALTER TABLE {table.Name.Sql} REPLICA IDENTITY {(wanted == 'f' ? "FULL" : "DEFAULT")}",
-                    table.Name.ToString(), time, cancellationToken).ConfigureAwait(false);
+                    table.Name.Sql, time, cancellationToken).ConfigureAwait(false);
             }
         }
 
@@ -66,23 +61,6 @@ internal static class ReplicaIdentities
         await Sql.ExecuteAsync(side, $"DROP TABLE {Memory}", cancellationToken).ConfigureAwait(false);
     }
 
-    private static async Task ChangeAsync(NpgsqlDataSource side, string sql, string table, TimeProvider time, CancellationToken cancellationToken)
-    {
-        for (var attempt = 1; ; attempt++)
-        {
-            try
-            {
-                await Sql.ExecuteAsync(side, $"BEGIN; {LockTimeout}; {sql}; COMMIT", cancellationToken).ConfigureAwait(false);
-                return;
-            }
-            catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.LockNotAvailable && attempt < Attempts)
-            {
-                await Task.Delay(TimeSpan.FromMilliseconds(500), time, cancellationToken).ConfigureAwait(false);
-            }
-            catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.LockNotAvailable)
-            {
-                throw new PgClusterException(Reason.StepTimeout, $"the replica identity of {table} could not be set: a transaction holds on to the table", e) { Target = table };
-            }
-        }
-    }
+    private static Task ChangeAsync(NpgsqlDataSource side, string sql, string table, TimeProvider time, CancellationToken cancellationToken) =>
+        Sql.OnAsync(side, connection => TableLocks.RunAsync(connection, table, sql, time, cancellationToken), cancellationToken);
 }

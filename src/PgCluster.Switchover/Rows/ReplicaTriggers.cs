@@ -45,13 +45,15 @@ internal static class ReplicaTriggers
     /// <summary>Puts back those that are still there. Returns how many.</summary>
     internal static async Task<int> RestoreAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
-        if (await Sql.ScalarAsync<bool>(connection, $"SELECT to_regclass('{Memory}') IS NULL", cancellationToken).ConfigureAwait(false))
+        if (!await Sql.HasTableAsync(connection, Memory, cancellationToken).ConfigureAwait(false))
         {
             return 0;
         }
 
         var statements = await Sql.QueryAsync(connection, Restore, row => row.GetString(0), cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(connection, $"{string.Concat(statements)} DROP TABLE {Memory}", cancellationToken).ConfigureAwait(false);
+
+        // DROP TABLE would wait for a running pg_dump.
+        await Sql.ExecuteAsync(connection, $"{string.Concat(statements)} DELETE FROM {Memory}", cancellationToken).ConfigureAwait(false);
         return statements.Count;
     }
 }

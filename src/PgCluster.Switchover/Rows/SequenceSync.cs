@@ -2,25 +2,50 @@ using Npgsql;
 
 namespace PgCluster.Switchover;
 
-/// <summary>Positions of sequences, is_called included: a sequence that has given out its first value differs from one that is about to.</summary>
+/// <summary>Where a sequence stands. One that has given out its first value differs from one that is about to.</summary>
+/// <param name="Name">As SQL.</param>
+internal sealed record SequencePosition(string Name, long LastValue, bool IsCalled);
+
+/// <summary>Carries the positions of sequences.</summary>
 internal static class SequenceSync
 {
-    // Statements stay short enough to be planned quickly, and few enough that a thousand sequences take some milliseconds.
-    private const int Batch = 250;
+    // The time to plan a UNION grows faster than its length.
+    private const int Batch = 50;
 
-    /// <summary>Sets every sequence of the target to the source's position.</summary>
-    /// <param name="source">Reads there.</param>
-    /// <param name="target">Writes there, with a right to UPDATE each sequence.</param>
-    /// <param name="sequences">Names, the same on both sides.</param>
-    internal static async Task CopyAsync(
-        NpgsqlConnection source, NpgsqlConnection target, IReadOnlyList<TableName> sequences, CancellationToken cancellationToken)
+    private const string Write = "SELECT count(setval(name::regclass, v, called)) FROM unnest(@names, @values, @called) AS p (name, v, called)";
+
+    internal static async Task<List<SequencePosition>> ReadAsync(
+        NpgsqlConnection connection, IEnumerable<string> sequences, CancellationToken cancellationToken)
     {
-        foreach (var batch in sequences.Chunk(Batch))
+        var queries = sequences.Chunk(Batch)
+            .Select(batch => string.Join(" UNION ALL ", batch.Select(s => $"SELECT {TableName.Literal(s)}, last_value, is_called FROM {s}")));
+        return await Sql.QueryAsync(
+            connection, string.Join(';', queries), row => new SequencePosition(row.GetString(0), row.GetInt64(1), row.GetBoolean(2)),
+            cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Needs UPDATE on each sequence.</summary>
+    internal static Task WriteAsync(NpgsqlConnection connection, IReadOnlyList<SequencePosition> positions, CancellationToken cancellationToken) =>
+        Sql.ExecuteAsync(
+            connection, Write, cancellationToken, ("names", positions.Select(p => p.Name).ToArray()),
+            ("values", positions.Select(p => p.LastValue).ToArray()), ("called", positions.Select(p => p.IsCalled).ToArray()));
+
+    /// <summary>Moves the target's sequences past the values that the source gave out after its positions were copied.</summary>
+    /// <returns>The sequences from which the target had given out values by then as well.</returns>
+    internal static async Task<List<string>> CatchUpAsync(
+        NpgsqlConnection target, IReadOnlyList<SequencePosition> copied, IEnumerable<SequencePosition> final, CancellationToken cancellationToken)
+    {
+        var late = final.Except(copied).ToList();
+        if (late.Count == 0)
         {
-            var calls = await Sql.QueryAsync(
-                source, string.Join(" UNION ALL ", batch.Select(s => $"SELECT {TableName.Literal(s.Sql)}, last_value, is_called FROM {s.Sql}")),
-                row => Invariant($"setval({TableName.Literal(row.GetString(0))}::regclass, {row.GetInt64(1)}, {row.GetBoolean(2)})"), cancellationToken).ConfigureAwait(false);
-            await Sql.ExecuteAsync(target, $"SELECT {string.Join(',', calls)}", cancellationToken).ConfigureAwait(false);
+            return [];
         }
+
+        var then = copied.ToDictionary(p => p.Name);
+        var now = (await ReadAsync(target, late.Select(p => p.Name), cancellationToken).ConfigureAwait(false)).ToDictionary(p => p.Name);
+        await WriteAsync(target, late.FindAll(p => Distance(p) >= Distance(now[p.Name])), cancellationToken).ConfigureAwait(false);
+        return [.. late.Where(p => now[p.Name] != then[p.Name]).Select(p => p.Name)];
+
+        Int128 Distance(SequencePosition position) => Int128.Abs((Int128)position.LastValue - then[position.Name].LastValue);
     }
 }

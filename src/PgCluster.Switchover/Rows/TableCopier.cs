@@ -226,7 +226,6 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
         var columns = string.Join(", ", table.CopiedColumns.Select(c => TableName.Quote(c.Name)));
 
         var list = columns.Length > 0 ? $" ({columns})" : "";
-        var format = table.Binary ? "binary" : "text";
         var from = part.Count == 1 ? table.Name.Sql + list : $"(SELECT {columns} FROM ONLY {table.Name.Sql}{part.Where})";
 
         // The counter may still hold what an earlier transaction of this session inserted.
@@ -253,9 +252,7 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
         SwitchoverDataLog.PartCopied(logger, table.Name.ToString(), part.Index + 1, part.Count, rows, bytes);
 
         Task PipeAsync() => CopyPipe.RunAsync(
-            source, $"COPY {from} TO STDOUT (FORMAT {format})",
-            target, $"COPY {table.Name.Sql}{list} FROM STDIN (FORMAT {format}{(freeze ? ", FREEZE" : "")})",
-            table.Binary,
+            source, from, target, table.Name.Sql + list, table.Binary, freeze,
             count =>
             {
                 bytes += count;

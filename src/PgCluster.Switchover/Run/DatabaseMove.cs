@@ -10,9 +10,17 @@ internal sealed class DatabaseMove(
     SwitchoverDefinition definition, SwitchoverLimits limits, Func<CancellationToken, Task<MoveParts>> open, TimeProvider time, string why, string actor)
     : Operation(time, limits.GuardLockTimeout, why, actor)
 {
+    // How long held writers may wait for a target that is being closed again.
+    private static readonly TimeSpan QuickUndo = TimeSpan.FromSeconds(1);
+
     private MoveParts? _parts;
     private IProgress<SwitchoverProgress>? _progress;
+    private IProgress<string>? _notices;
     private bool _isFlipped;
+    private bool _isInDoubt;
+    private bool _isTurned;
+    private bool _isCalledOff;
+    private string? _waiting;
     private string _failure = "the run has failed";
 
     private SwitchoverOptions Options => definition.Options;
@@ -25,6 +33,8 @@ internal sealed class DatabaseMove(
 
     private IClientRoute? Route => _parts!.Route;
 
+    private TimeSpan LongestStop => limits.LockTimeout + limits.IdleInTransactionTimeout;
+
     private CancellationToken StopLost => Route?.StopLost ?? CancellationToken.None;
 
     /// <summary>Only with the whole schema: a target that gets some schemas may serve others too.</summary>
@@ -36,27 +46,29 @@ internal sealed class DatabaseMove(
         () =>
         {
             Step("announce", "gather the nodes of the application and begin", [from], limits.HelloWindow + (4 * limits.ResetTimeout) + limits.GuardLockTimeout,
-                ct => Nodes.BeginAsync(ct), undo: ("tell them that it is off", ct => Nodes.CancelAsync(_failure, ct)));
+                ct => Nodes.BeginAsync(ct), undo: ("tell them that it is off", CallOffAsync));
             Step("lock", "take the executor's lock and mark the source as in progress", [from], limits.GuardLockTimeout,
-                ct => Site.LockAsync(ct), undo: ("mark it as idle", null), atEnd: ct => Site.UnlockAsync(ct));
+                Observed(ct => Site.LockAsync(ct)), undo: ("mark it as idle", null), atEnd: ct => Site.UnlockAsync(ct));
             if (!definition.Rollback)
             {
                 AddCopySteps(from, to);
             }
 
+            AddCatchUpSteps(from, to);
             AddSwitchSteps(from, to);
         });
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
         (_parts, _progress) = (await open(cancellationToken).ConfigureAwait(false), observer as IProgress<SwitchoverProgress>);
+        _notices = observer as IProgress<string>;
         await using var closing = _parts.ConfigureAwait(false);
         var report = await base.RunStepsAsync(observer, cancellationToken).ConfigureAwait(false);
         return report with
         {
-            NewPrimary = _isFlipped ? Plan.To : Plan.From,
+            NewPrimary = _isFlipped ? Plan.To : _isInDoubt ? null : Plan.From,
             PausedSeconds = WriteStopSeconds(report.Steps),
-            Error = report.Error is { } error ? error + LeftBehind(report) : null,
+            Error = report.Error is { } error ? error + WhoWasInTheWay(report) + LeftBehind(report) : null,
         };
     }
 
@@ -92,51 +104,63 @@ internal sealed class DatabaseMove(
         }
 
         WatchedStep("analyze", "gather statistics for the planner and fill materialized views", to, NoHurry, ct => Site.AnalyzeAsync(ct));
+        WatchedStep("compare", "compare the definitions of both sides", to, NoHurry, ct => Site.CompareAsync(ct));
     }
 
-    private void AddSwitchSteps(string from, string to)
+    /// <summary>Their undos run after writers were released, and so may take their time.</summary>
+    private void AddCatchUpSteps(string from, string to)
     {
-        var (wait, stop) = (limits.GuardLockTimeout, limits.LockTimeout + limits.IdleInTransactionTimeout);
+        WatchedStep("objects", "copy the large objects", to, NoHurry, ct => Site.CopyLargeObjectsAsync(ct));
+        WatchedStep("guard", "create the triggers that will refuse writes", from, NoHurry, ct => Site.GuardAsync(ct));
         WatchedStep("catchup", $"apply what changed until less than {Options.MaxLag} is missing", to, NoHurry, ct => Rows.CatchUpAsync(ct));
         if (Options.Verify != SwitchoverVerify.None)
         {
             WatchedStep("verify", $"compare both sides at one moment ({Options.Verify}); writers wait for that moment only", to, NoHurry,
                 ct => Site.VerifyAsync(Rows.DrainAsync, ct));
-            WatchedStep("catchup", "apply what changed meanwhile", to, NoHurry, ct => Rows.CatchUpAsync(ct));
         }
 
+        GuardedStep("prepare", "disable the source's subscriptions, and cancel autovacuum", [from], NoHurry,
+            ct => Site.PrepareStopAsync(ct), undo: ("enable them again", ct => Site.UndoPrepareStopAsync(ct)));
+        WatchedStep("catchup", "apply what changed meanwhile", to, NoHurry, ct => Rows.CatchUpAsync(ct), undo: ("let changes flow to the target", FollowAgainAsync));
+    }
+
+    private void AddSwitchSteps(string from, string to)
+    {
+        var wait = limits.GuardLockTimeout;
         GuardedStep("pause", "let the nodes pause their applications", [from], limits.PauseTimeout,
-            ct => Nodes.PauseAsync(ct), undo: ("let them go on", null));
+            ct => Nodes.PauseAsync(ct), undo: ("let them go on", CallOffAsync));
         if (Options.Stop == SwitchoverStop.Pooler)
         {
             GuardedStep("route", "announce to the poolers where they will lead", null, wait,
                 ct => Route!.PrepareAsync(ct), undo: ("withdraw it", ct => Route!.ReleaseAsync(ct)));
-            GuardedStep("stop", "pause the poolers", null, stop, ct => Route!.StopAsync(ct), undo: ("resume them", null));
+            GuardedStep("stop", "pause the poolers", null, LongestStop, ct => Route!.StopAsync(ct), undo: ("resume them", null));
         }
 
-        GuardedStep("fence", $"lock the tables against every writer{(Options.Stop == SwitchoverStop.Gate ? ", gates first" : "")}", [from], stop,
+        GuardedStep("fence", $"lock the tables against every writer{(Options.Stop == SwitchoverStop.Gate ? ", gates first" : "")}", [from], LongestStop,
             ct => Site.FenceAsync(ct), undo: ("let them go on", ct => Site.UnfenceAsync(ct)));
-        GuardedStep("drain", "apply the last changes", [to], stop, ct => Rows.DrainAsync(ct));
-        GuardedStep("sequences", "set every sequence to the source's position", [to], stop, ct => Site.CopySequencesAsync(ct));
-        GuardedStep("turn", Options.WayBack ? "keep from here on what changes on the target" : "end the flow", [to], stop,
-            ct => Rows.TurnAsync(ct), undo: ("let it flow again", ct => Rows.TurnBackAsync(ct)));
-        GuardedStep("open", "let the target take writes", [to], stop, ct => Site.OpenTargetAsync(ct), undo: ("", ct => Site.CloseTargetAsync(ct)));
-        Step("flip", "flip the pointer and refuse writes on the source, in one transaction", [from], stop, FlipAsync, pointOfNoReturn: true);
+        FencedStep("drain", "apply the last changes", to, ct => Rows.DrainAsync(ct));
+        FencedStep("objects", "copy the last changes of large objects", to, ct => Site.CopyLargeObjectsAsync(ct));
+        FencedStep("sequences", "set every sequence to the source's position", to, ct => Site.CopySequencesAsync(ct));
+        FencedStep("turn", Options.WayBack ? "keep from here on what changes on the target" : "end the flow", to, TurnAsync, undo: ("let it flow again", null));
+        FencedStep("open", "let the target take writes", to, ct => Site.OpenTargetAsync(ct), undo: ("", CloseQuicklyAsync));
+        Step("flip", "flip the pointer and refuse writes on the source, in one transaction", [from], LongestStop, Observed(FlipAsync), pointOfNoReturn: true);
         if (Options.Stop == SwitchoverStop.Pooler)
         {
-            Step("repoint", "lead the poolers to the target", null, stop, Flipped(ct => Route!.SwitchAsync(ct)));
-            Step("resume", "let the poolers' clients go on", null, stop, Flipped(ct => Route!.ReleaseAsync(ct)));
+            Step("repoint", "lead the poolers to the target", null, LongestStop, Flipped(ct => Route!.SwitchAsync(ct)));
+            Step("resume", "let the poolers' clients go on", null, LongestStop, Flipped(ct => Route!.ReleaseAsync(ct)));
         }
 
         Step("done", "tell the nodes", [from], wait, Flipped(ct => Nodes.FinishAsync(ct)));
 
-        // The change log's triggers go table by table, of which there may be thousands.
+        // Sequences and the change log's triggers go one by one, and there may be thousands.
+        Step("seal", "stop the sequences and large objects of the old database", [from], 10 * wait, Flipped(Observed(ct => Site.SealAsync(ct), wait)));
         Step("back", Options.WayBack ? "let the old database replicate from the new one" : "remove what the flow left behind", [from], 10 * wait,
-            Flipped(ct => Rows.FlowBackAsync(ct)));
+            Flipped(FlowBackAsync));
     }
 
     /// <summary>A step that ends when the nodes call the run off, or when writers are no longer held back.</summary>
-    private void GuardedStep(string name, string text, string[]? side, TimeSpan budget, StepAction run, (string, StepAction?) undo = default) =>
+    private void GuardedStep(
+        string name, string text, string[]? side, TimeSpan budget, StepAction run, (string Text, StepAction? Run) undo = default, TimeSpan? patience = null) =>
         Step(name, text, side, budget, async cancellationToken =>
         {
             Nodes.Report(text, null);
@@ -144,7 +168,7 @@ internal sealed class DatabaseMove(
             try
             {
                 linked.Token.ThrowIfCancellationRequested();
-                return await run(linked.Token).ConfigureAwait(false);
+                return await Observed(run, patience, text)(linked.Token).ConfigureAwait(false);
             }
             catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested && WhyOff() is { } why)
             {
@@ -155,11 +179,79 @@ internal sealed class DatabaseMove(
                 Remember(e);
                 throw;
             }
-        }, undo);
+        }, undo.Run is { } action ? (undo.Text!, ct => SwitchoverSession.GuardAsync("A statement", () => action(ct))) : undo);
 
     /// <summary>A guarded step that also ends when the schema changes.</summary>
-    private void WatchedStep(string name, string text, string side, TimeSpan budget, Func<CancellationToken, Task<string>> run) =>
-        GuardedStep(name, text, [side], budget, ct => Site.WatchAsync(run, ct));
+    private void WatchedStep(string name, string text, string side, TimeSpan budget, StepAction run, (string, StepAction?) undo = default) =>
+        GuardedStep(name, text, [side], budget, ct => Site.WatchAsync(t => SwitchoverSession.GuardAsync("A statement", () => run(t)), ct), undo);
+
+    /// <summary>A guarded step for which writers wait.</summary>
+    private void FencedStep(string name, string text, string side, StepAction run, (string, StepAction?) undo = default) =>
+        GuardedStep(name, text, [side], LongestStop, run, undo, limits.LockTimeout);
+
+    /// <summary>Reports the sessions that an action waits for, and turns the driver's errors into the product's.</summary>
+    private StepAction Observed(StepAction run, TimeSpan? patience = null, string status = "") => cancellationToken =>
+    {
+        _waiting = null;
+        return SwitchoverSession.GuardAsync("A statement", () => Site.WatchLocksAsync(run.Invoke, patience ?? TimeSpan.MaxValue, Report, cancellationToken));
+
+        void Report(string? waiting)
+        {
+            _waiting = waiting;
+            Nodes.Report(waiting is null ? status : $"{status}: {waiting}".TrimStart(':', ' '), null);
+            if (waiting is not null)
+            {
+                _notices?.Report(waiting);
+            }
+        }
+    };
+
+    private Task<string> CallOffAsync(CancellationToken cancellationToken) =>
+        Interlocked.Exchange(ref _isCalledOff, true) ? Task.FromResult("they were told before") : Nodes.CancelAsync(_failure, cancellationToken);
+
+    private Task<string> TurnAsync(CancellationToken cancellationToken)
+    {
+        _isTurned = true;
+        return Rows.TurnAsync(cancellationToken);
+    }
+
+    private async Task<string> CloseQuicklyAsync(CancellationToken cancellationToken)
+    {
+        using var limit = new TimeLimit(QuickUndo, Time, cancellationToken);
+        try
+        {
+            return await SwitchoverSession.GuardAsync("A statement", () => Site.CloseTargetAsync(limit.Token)).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            return "postponed until writers are released";
+        }
+    }
+
+    private async Task<string> FollowAgainAsync(CancellationToken cancellationToken)
+    {
+        if (!_isTurned)
+        {
+            return "they flow as before";
+        }
+
+        await Site.CloseTargetAsync(cancellationToken).ConfigureAwait(false);
+        return await Rows.TurnBackAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Only a way back by logical replication needs this step. Otherwise it cleans up, which can wait until a reader has finished.</summary>
+    private async Task<string> FlowBackAsync(CancellationToken cancellationToken)
+    {
+        var isNeeded = Options.WayBack && definition.Engine == SwitchoverEngine.Logical;
+        try
+        {
+            return await Observed(Rows.FlowBackAsync, isNeeded ? null : limits.LockTimeout)(cancellationToken).ConfigureAwait(false);
+        }
+        catch (PgClusterException e) when (e.Reason == Reason.BlockedBySessions)
+        {
+            return $"the cleanup is left to Complete-PgSwitchover: it was {_waiting}";
+        }
+    }
 
     /// <summary>The cluster's lock is not kept through the copy: failovers stay possible.</summary>
     private async Task<string> RehearseAsync(CancellationToken cancellationToken)
@@ -203,6 +295,7 @@ internal sealed class DatabaseMove(
         }
         catch (PgClusterException e)
         {
+            _isInDoubt = e.Reason is not (Reason.PlanStale or Reason.SchemaChanged);
             Remember(e);
             throw;
         }
@@ -210,6 +303,9 @@ internal sealed class DatabaseMove(
 
     /// <summary>For whoever asks for the status later. The lines after the first may quote rows.</summary>
     private void Remember(PgClusterException error) => _failure = $"the run has failed: {error.Message.Split('\n')[0]}";
+
+    private string WhoWasInTheWay(OperationReport report) =>
+        _waiting is { } waiting && !_isFlipped && !report.Error!.Contains(waiting, StringComparison.Ordinal) ? $"; it was {waiting}" : "";
 
     /// <summary>What a run that failed goes on keeping for the next one, at the cost of the source's disk.</summary>
     private string LeftBehind(OperationReport report) =>

@@ -32,6 +32,8 @@ internal sealed class Direction : IAsyncDisposable
     /// <summary>Where the nodes agree on a run in this direction: in its source.</summary>
     internal PostgresMessageLog Log { get; }
 
+    internal MoveCleanup Cleanup => new(this, _limits, _time);
+
     public async ValueTask DisposeAsync()
     {
         await Log.DisposeAsync().ConfigureAwait(false);
@@ -49,10 +51,21 @@ internal sealed class Direction : IAsyncDisposable
 
     internal Task<SwitchoverStateRow?> ReadSourceAsync(CancellationToken cancellationToken) => OnSourceAsync(c => SwitchoverObjects.ReadAsync(c, cancellationToken));
 
+    internal Task<SwitchoverStateRow?> ReadTargetAsync(CancellationToken cancellationToken) => OnTargetAsync(c => SwitchoverObjects.ReadAsync(c, cancellationToken));
+
     internal async Task<(SwitchoverStateRow Source, SwitchoverStateRow Target)> RequireAsync(CancellationToken cancellationToken) =>
         (await ReadSourceAsync(cancellationToken).ConfigureAwait(false), await ReadTargetAsync(cancellationToken).ConfigureAwait(false)) is ({ } source, { } target)
-            ? (source, target)
+            ? (source.Beside(target), target.Beside(source))
             : throw NotPrepared();
+
+    /// <summary>Whether a run holds the executor's lock in the source.</summary>
+    internal Task<bool> IsRunningAsync(CancellationToken cancellationToken) => OnSourceAsync(source => Sql.ScalarAsync<bool>(
+        source,
+        """
+        SELECT EXISTS (SELECT FROM pg_locks l JOIN pg_database d ON d.oid = l.database WHERE d.datname = current_database()
+          AND l.locktype = 'advisory' AND l.objsubid = 1 AND l.granted AND (l.classid::bigint << 32 | l.objid::bigint) = @lock)
+        """,
+        cancellationToken, ("lock", _limits.ExecutorLock)));
 
     internal PgClusterException NotPrepared() => new(
         Reason.SwitchoverNotReady, $"no switchover was prepared from {Databases.SourceUri} to {Databases.TargetUri}: New-PgSwitchover does that");
@@ -67,7 +80,7 @@ internal sealed class Direction : IAsyncDisposable
         }
 
         // Earlier versions wrote the same on both sides: then only the addresses tell.
-        var (from, to, here) = (LibpqUri.Parse(run.Options.SourceUri), LibpqUri.Parse(run.Options.TargetUri), Databases.SourceUri);
+        var (from, to, here) = (LibpqUri.ParseForServer(run.Options.SourceUri), LibpqUri.ParseForServer(run.Options.TargetUri), Databases.SourceUri);
         return run.TargetId is null && to.Database == here.Database && (from.Database != here.Database || to.ToString() == here.ToString()) ? null : run;
     }
 
@@ -87,41 +100,8 @@ internal sealed class Direction : IAsyncDisposable
             return RunLinks.Of(source.RunId!.Value);
         }
 
-        await AbandonAsync(source, cancellationToken).ConfigureAwait(false);
+        await Cleanup.AbandonAsync(source, cancellationToken).ConfigureAwait(false);
         return RunLinks.Of(Guid.NewGuid());
-    }
-
-    /// <summary>Removes what an interrupted run has left on both sides.</summary>
-    internal async Task AbandonAsync(SwitchoverStateRow source, CancellationToken cancellationToken)
-    {
-        if (source.RunId is not { } runId || InterruptedIn(source) is not { } definition)
-        {
-            return;
-        }
-
-        var options = definition.Options;
-        var catalog = await CatalogReader.ReadAsync(Databases.Source, options, cancellationToken).ConfigureAwait(false);
-        foreach (var kind in (SwitchoverEngine[])[SwitchoverEngine.Logical, SwitchoverEngine.Changelog])
-        {
-            var engine = NewEngine(kind, catalog, options, RunLinks.Of(runId));
-            await using var engineGuard = engine.ConfigureAwait(false);
-            await engine.AbandonAsync(cancellationToken).ConfigureAwait(false);
-        }
-
-        var connection = await Databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using var guard = connection.ConfigureAwait(false);
-        await NewTableRefusal.EndAsync(connection, cancellationToken).ConfigureAwait(false);
-
-        // The rows of another target are not that run's.
-        if (!await LeadsToTargetAsync(definition, cancellationToken).ConfigureAwait(false))
-        {
-            return;
-        }
-
-        var site = new SwitchoverSite(Databases, catalog, definition, _limits, runId, _time);
-        await using var siteGuard = site.ConfigureAwait(false);
-        await site.ClearTargetAsync(cancellationToken).ConfigureAwait(false);
-        await OnTargetAsync(target => ReplicaTriggers.RestoreAsync(target, cancellationToken)).ConfigureAwait(false);
     }
 
     /// <summary>What the target lacks; null when nothing flows to it.</summary>
@@ -162,11 +142,9 @@ internal sealed class Direction : IAsyncDisposable
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {
             var denied = e is PostgresException { SqlState: ['2', '8', ..] or PostgresErrorCodes.InsufficientPrivilege };
-            throw new PgClusterException(denied ? Reason.AccessDenied : Reason.PostgresUnavailable, $"the {name} cannot be used: {SwitchoverSession.MessageOf(e)}", e);
+            throw new PgClusterException(denied ? Reason.AccessDenied : Reason.PostgresUnavailable, $"the {name} cannot be used: {DriverError.Describe(e)}", e);
         }
     }
-
-    private Task<SwitchoverStateRow?> ReadTargetAsync(CancellationToken cancellationToken) => OnTargetAsync(c => SwitchoverObjects.ReadAsync(c, cancellationToken));
 
     private string Tag(char type) => new ConnectionTag { Version = Version, Type = type, Id = _node }.Format();
 }

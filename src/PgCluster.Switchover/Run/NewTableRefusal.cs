@@ -31,9 +31,9 @@ internal static class NewTableRefusal
             DROP FUNCTION IF EXISTS {Function} CASCADE;
             CREATE FUNCTION {Function}() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET standard_conforming_strings = on
               AS {TableName.Literal(body)};
-            CREATE EVENT TRIGGER {WriteFence.TriggerName} ON ddl_command_end WHEN TAG IN ('CREATE TABLE', 'CREATE TABLE AS', 'SELECT INTO', 'CREATE SCHEMA')
+            CREATE EVENT TRIGGER {RefusalTriggers.Name} ON ddl_command_end WHEN TAG IN ('CREATE TABLE', 'CREATE TABLE AS', 'SELECT INTO', 'CREATE SCHEMA')
               EXECUTE FUNCTION {Function}();
-            ALTER EVENT TRIGGER {WriteFence.TriggerName} ENABLE ALWAYS
+            ALTER EVENT TRIGGER {RefusalTriggers.Name} ENABLE ALWAYS
             """,
             cancellationToken);
     }

@@ -16,15 +16,13 @@ internal sealed class SwitchoverSite(
 {
     private const string SchemaBefore = $"{CatalogReader.OwnSchema}.schema_before";
 
-    // A source that answers again within this time says whether the commit whose answer was lost came to be.
-    private static readonly TimeSpan DoubtBudget = TimeSpan.FromSeconds(20);
-
     private readonly SchemaTransfer _schema = new SchemaTransfer(databases, definition.Options, null, time);
     private readonly SchemaWatch _watch = new SchemaWatch(databases.Source, catalog.Outline, definition.Options, time);
+    private readonly TargetOpening _opening = new(databases, catalog, definition, runId);
+    private readonly OtherWriters _others = new(databases, catalog, definition, time);
+    private IReadOnlyList<string> _relations = [];
     private NpgsqlConnection? _session;
     private WriteFence? _fence;
-    private string? _targetMessage;
-    private string? _targetDefinition;
 
     private NpgsqlConnection Session => _session ?? throw new InvalidOperationException("the executor's lock is not held");
 
@@ -50,8 +48,10 @@ internal sealed class SwitchoverSite(
             await SchemaOutline.KeepAsync(_session, runId, catalog.Outline, cancellationToken).ConfigureAwait(false);
         }
 
-        await NewTableRefusal.BeginAsync(_session, Options, RefusalFor(databases.TargetUri.ToString()), cancellationToken).ConfigureAwait(false);
-        await MuteTargetAsync(cancellationToken).ConfigureAwait(false);
+        await NewTableRefusal.BeginAsync(_session, Options, RefusalTriggers.MessageFor(databases.TargetUri), cancellationToken).ConfigureAwait(false);
+        await ApplicationSubscriptions.EnableAsync(_session, cancellationToken).ConfigureAwait(false);
+        await _opening.MuteAsync(cancellationToken).ConfigureAwait(false);
+        _relations = await RefusalTriggers.RelationsAsync(_session, catalog.Tables, cancellationToken).ConfigureAwait(false);
         return Invariant($"lock {limits.ExecutorLock} held by backend {_session.ProcessID}");
     }
 
@@ -90,11 +90,15 @@ internal sealed class SwitchoverSite(
     }
 
     public Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken) =>
-        _watch.DuringAsync(token => SwitchoverSession.GuardAsync("A statement", () => run(token)), cancellationToken);
+        _watch.DuringAsync(run, cancellationToken);
+
+    public Task<string> WatchLocksAsync(
+        Func<CancellationToken, Task<string>> work, TimeSpan patience, Action<string?> report, CancellationToken cancellationToken) =>
+        new LockWaits(databases, time).WatchAsync(work, patience, report, cancellationToken);
 
     public Task<string> BringRolesAsync(CancellationToken cancellationToken) => RoleTransfer.BringAsync(databases.Source, databases.Target, trial: false, cancellationToken);
 
-    public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => DatabaseSettings.BringAsync(databases, cancellationToken);
+    public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => DatabaseSettings.BringAsync(databases, Options, cancellationToken);
 
     public Task<string> AnalyzeAsync(CancellationToken cancellationToken) => TargetStatistics.GatherAsync(databases, catalog, Options, cancellationToken);
 
@@ -131,21 +135,44 @@ internal sealed class SwitchoverSite(
         var filled = there.Tables.Where(t => ours.Contains(t.Name)).ToLookup(t => t.OfExtension);
         await TargetTables.TruncateAsync(target, broughtSchema ? [] : [.. filled[false].Select(t => t.Name)], cancellationToken).ConfigureAwait(false);
         await Sql.ExecuteAsync(target, [.. filled[true].Select(t => $"DELETE FROM ONLY {t.Name.Sql} {t.UsersRows}"), "COMMIT"], cancellationToken).ConfigureAwait(false);
+        await LargeObjectSync.RemoveAsync(target, cancellationToken).ConfigureAwait(false);
     }
 
     public async Task<string> FinishSchemaAsync(CancellationToken cancellationToken)
     {
         var said = await _schema.PostDataAsync(cancellationToken).ConfigureAwait(false);
-        await MuteTargetAsync(cancellationToken).ConfigureAwait(false);
+        await _opening.MuteAsync(cancellationToken).ConfigureAwait(false);
         return said;
     }
 
+    public Task<string> CompareAsync(CancellationToken cancellationToken) => new DatabaseComparison(databases, Options).RequireEqualAsync(cancellationToken);
+
+    public Task<string> CopyLargeObjectsAsync(CancellationToken cancellationToken) => _others.CopyLargeObjectsAsync(cancellationToken);
+
+    public async Task<string> GuardAsync(CancellationToken cancellationToken)
+    {
+        // Only now does the target show who can read all of its tables.
+        await Sql.OnAsync(databases.Target, target => SwitchoverObjects.ShareAsync(target, cancellationToken), cancellationToken).ConfigureAwait(false);
+        await RefusalTriggers.InstallAsync(Session, _relations, time, cancellationToken).ConfigureAwait(false);
+        return $"{_relations.Count} tables have the trigger {RefusalTriggers.Name}";
+    }
+
+    public async Task<string> PrepareStopAsync(CancellationToken cancellationToken)
+    {
+        var said = await _others.PrepareAsync(cancellationToken).ConfigureAwait(false);
+        await TableLocks.CancelAutovacuumAsync(Session, _relations, cancellationToken).ConfigureAwait(false);
+        return said;
+    }
+
+    public Task<string> UndoPrepareStopAsync(CancellationToken cancellationToken) => _others.ResumeAsync(cancellationToken);
+
     public Task<string> VerifyAsync(Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken) =>
-        new LiveVerification(this, databases, Options, time).RunAsync(catalog.Tables, drain, cancellationToken);
+        new LiveVerification(this, databases, Options, limits.LockTimeout + limits.IdleInTransactionTimeout, time)
+            .RunAsync(catalog.Tables, drain, cancellationToken);
 
     public async Task<string> FenceAsync(CancellationToken cancellationToken)
     {
-        _fence = await WriteFence.AcquireAsync(Session, catalog.Tables, limits, time, cancellationToken).ConfigureAwait(false);
+        _fence = await WriteFence.AcquireAsync(Session, databases.Source, _relations, limits, time, cancellationToken).ConfigureAwait(false);
         return $"{catalog.Tables.Count} tables locked";
     }
 
@@ -162,77 +189,40 @@ internal sealed class SwitchoverSite(
 
     public Task UseAsync(Func<NpgsqlConnection, Task> use) => Fence.UseAsync(use);
 
-    public async Task<string> CopySequencesAsync(CancellationToken cancellationToken)
-    {
-        var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using var guard = target.ConfigureAwait(false);
-        await Fence.UseAsync(source => SequenceSync.CopyAsync(source, target, catalog.Sequences, cancellationToken)).ConfigureAwait(false);
-        return $"{catalog.Sequences.Count} sequences";
-    }
+    public Task<string> CopySequencesAsync(CancellationToken cancellationToken) => _others.CopySequencesAsync(Fence, cancellationToken);
 
-    public async Task<string> OpenTargetAsync(CancellationToken cancellationToken)
-    {
-        var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using var guard = target.ConfigureAwait(false);
-        var before = await SwitchoverObjects.ReadAsync(target, cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(target, "BEGIN", cancellationToken).ConfigureAwait(false);
-        if (before?.Pointer == SwitchoverPointer.UseNextDb)
-        {
-            _targetMessage = RefusalFor(databases.SourceUri.ToString());
-            _targetDefinition = before.Definition;
-            await NewTableRefusal.EndAsync(target, cancellationToken).ConfigureAwait(false);
-            await WriteFence.OpenAsync(target, cancellationToken).ConfigureAwait(false);
-            await SwitchoverObjects.MoveAsync(target, SwitchoverPointer.UseNextDb, SwitchoverPointer.Idle, cancellationToken).ConfigureAwait(false);
-        }
+    public Task<string> OpenTargetAsync(CancellationToken cancellationToken) => _opening.OpenAsync(cancellationToken);
 
-        await SwitchoverObjects.DefineAsync(target, runId, (definition with { Arrived = true }).ToJson(), cancellationToken).ConfigureAwait(false);
-        await ReplicaTriggers.RestoreAsync(target, cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
-        return _targetMessage is null ? "it takes writes" : "it takes writes again";
-    }
-
-    public async Task<string> CloseTargetAsync(CancellationToken cancellationToken)
-    {
-        await MuteTargetAsync(cancellationToken).ConfigureAwait(false);
-        if (_targetMessage is not { } message)
-        {
-            return "nobody was sent there";
-        }
-
-        var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using var guard = target.ConfigureAwait(false);
-        await Sql.ExecuteAsync(target, "BEGIN", cancellationToken).ConfigureAwait(false);
-        await NewTableRefusal.BeginAsync(target, Options, message, cancellationToken).ConfigureAwait(false);
-        await WriteFence.CloseAsync(target, catalog.Tables, message, cancellationToken).ConfigureAwait(false);
-        await SwitchoverObjects.MoveAsync(target, SwitchoverPointer.Idle, SwitchoverPointer.UseNextDb, cancellationToken).ConfigureAwait(false);
-        await SwitchoverObjects.DefineAsync(target, runId, _targetDefinition, cancellationToken).ConfigureAwait(false);
-        await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
-        return "it refuses writes again";
-    }
+    public Task<string> CloseTargetAsync(CancellationToken cancellationToken) => _opening.CloseAsync(cancellationToken);
 
     public async Task<string> FlipAsync(CancellationToken cancellationToken)
     {
-        var fence = Fence;
+        var (fence, isSent, warning) = (Fence, false, (string?)null);
         try
         {
-            var message = RefusalFor(databases.TargetUri.ToString());
-            await fence.FlipAsync(runId, message, LastAsync, cancellationToken).ConfigureAwait(false);
+            await fence.FlipAsync(runId, RefusalTriggers.MessageFor(databases.TargetUri), LastAsync, cancellationToken).ConfigureAwait(false);
+            isSent = true;
+            warning = await fence.CommitAsync(cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e) when (e is NpgsqlException or OperationCanceledException or InvalidOperationException or TimeoutException)
         {
             await fence.DisposeAsync().ConfigureAwait(false);
-            await SettleDoubtAsync(e).ConfigureAwait(false);
+            await (isSent ? FlipOutcome.RequireFlippedAsync(databases.Source, runId, e, time) : throw FlipOutcome.NotFlipped(e)).ConfigureAwait(false);
         }
 
         _fence = null;
-        return $"{databases.SourceUri} refuses writes, {databases.TargetUri} is in charge";
+        return $"{databases.SourceUri} refuses writes, {databases.TargetUri} is in charge"
+            + (warning is null ? "" : $"; the source's standbys may not know that yet: {warning}");
 
         async Task LastAsync(NpgsqlConnection source)
         {
             await _watch.RequireUnchangedAsync(source, cancellationToken).ConfigureAwait(false);
+            await ApplicationSubscriptions.RequireDisabledAsync(source, Options, cancellationToken).ConfigureAwait(false);
             await (Options.WayBack ? ReplicaTriggers.MuteAsync(source, Options, cancellationToken) : Task.CompletedTask).ConfigureAwait(false);
         }
     }
+
+    public Task<string> SealAsync(CancellationToken cancellationToken) => _others.FinishAsync(cancellationToken);
 
     public async ValueTask DisposeAsync()
     {
@@ -251,89 +241,4 @@ internal sealed class SwitchoverSite(
             cancellationToken, ("objects", before.Objects.ToArray())).ConfigureAwait(false);
         return await _schema.PreDataAsync(cancellationToken).ConfigureAwait(false);
     }
-
-    private Task<int> MuteTargetAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync(
-        "Muting the target's triggers",
-        () => Sql.OnAsync(databases.Target, target => ReplicaTriggers.MuteAsync(target, Options, cancellationToken), cancellationToken));
-
-    private static string RefusalFor(string next) => $"this database was switched over: the application's database is {next} now";
-
-    /// <summary>The commit failed, or only its answer did: the pointer itself says which.</summary>
-    private async Task SettleDoubtAsync(Exception cause)
-    {
-        var began = time.GetTimestamp();
-        while (true)
-        {
-            try
-            {
-                var connection = await databases.Source.OpenConnectionAsync(CancellationToken.None).ConfigureAwait(false);
-                await using var guard = connection.ConfigureAwait(false);
-                var row = await SwitchoverObjects.ReadAsync(connection, CancellationToken.None).ConfigureAwait(false);
-                if (row is { Pointer: SwitchoverPointer.UseNextDb } && row.RunId == runId)
-                {
-                    return;
-                }
-
-                throw new PgClusterException(Reason.PlanStale, $"the pointer was not flipped: {cause.Message}", cause);
-            }
-            catch (Exception e) when (e is NpgsqlException or TimeoutException && time.GetElapsedTime(began) < DoubtBudget)
-            {
-                await Task.Delay(TimeSpan.FromMilliseconds(200), time, CancellationToken.None).ConfigureAwait(false);
-            }
-        }
-    }
-}
-
-/// <summary>The two databases of a run, but for the rows. Each call returns what a report says of it; errors are <see cref="PgClusterException"/>.</summary>
-internal interface ISwitchoverSite : IAsyncDisposable
-{
-    /// <summary>Cancelled when <see cref="FenceAsync"/> no longer keeps anybody from writing.</summary>
-    CancellationToken FenceLost { get; }
-
-    /// <summary>Takes the executor's lock for as long as this lives, and marks the source as in progress for this run.</summary>
-    Task<string> LockAsync(CancellationToken cancellationToken);
-
-    /// <summary>Marks the source as idle again, unless the pointer was flipped, and gives the lock back.</summary>
-    Task<string> UnlockAsync(CancellationToken cancellationToken);
-
-    /// <summary>Runs a long step, and fails with <see cref="Reason.SchemaChanged"/> when the source's schema is no longer the one the run began with.</summary>
-    Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken);
-
-    /// <summary>Makes the roles that the target's server lacks.</summary>
-    Task<string> BringRolesAsync(CancellationToken cancellationToken);
-
-    /// <summary>Brings over what has to be there before the rows.</summary>
-    Task<string> BringSchemaAsync(CancellationToken cancellationToken);
-
-    /// <summary>Brings over the settings and rights of the database itself.</summary>
-    Task<string> BringSettingsAsync(CancellationToken cancellationToken);
-
-    /// <summary>Brings over what is better built after the rows.</summary>
-    Task<string> FinishSchemaAsync(CancellationToken cancellationToken);
-
-    /// <summary>Gives the target's planner its statistics, and fills materialized views.</summary>
-    Task<string> AnalyzeAsync(CancellationToken cancellationToken);
-
-    /// <summary>Compares both sides as they were at one moment, for which writers wait while <paramref name="drain"/> brings the last changes over.</summary>
-    /// <param name="drain">Returns when the target has every committed change.</param>
-    /// <param name="cancellationToken">Ends it; writers go on.</param>
-    Task<string> VerifyAsync(Func<CancellationToken, Task<string>> drain, CancellationToken cancellationToken);
-
-    /// <summary>Keeps everybody from writing on the source.</summary>
-    Task<string> FenceAsync(CancellationToken cancellationToken);
-
-    /// <summary>Undo of <see cref="FenceAsync"/>.</summary>
-    Task<string> UnfenceAsync(CancellationToken cancellationToken);
-
-    /// <summary>Sets the target's sequences to the source's positions.</summary>
-    Task<string> CopySequencesAsync(CancellationToken cancellationToken);
-
-    /// <summary>Lets the target take writes; in a rollback it refuses them until then.</summary>
-    Task<string> OpenTargetAsync(CancellationToken cancellationToken);
-
-    /// <summary>Undo of <see cref="OpenTargetAsync"/>: a target that refused writes before does so again.</summary>
-    Task<string> CloseTargetAsync(CancellationToken cancellationToken);
-
-    /// <summary>Flips the pointer and makes the source refuse writes, in the transaction that holds the fence.</summary>
-    Task<string> FlipAsync(CancellationToken cancellationToken);
 }

@@ -65,6 +65,10 @@ internal static class WayBack
                 await CatalogReader.ReadAsync(now, options, cancellationToken).ConfigureAwait(false),
                 await CatalogReader.ReadAsync(old, options, cancellationToken).ConfigureAwait(false),
                 await ReadTablesAsync(connection, runId, cancellationToken).ConfigureAwait(false));
-            return [await CheckFlowAsync(way, runId, cancellationToken).ConfigureAwait(false), .. checks];
+
+            // A rollback is an emergency, and takes no options: a migration that has not reached the old database does not refuse it.
+            var comparison = new DatabaseComparison(way.Databases, options with { Accept = [SwitchoverRisk.Definitions] });
+            var definitions = comparison.Judge(await comparison.DefinitionsAsync(cancellationToken).ConfigureAwait(false));
+            return [await CheckFlowAsync(way, runId, cancellationToken).ConfigureAwait(false), .. checks, definitions];
         });
 }

@@ -4,13 +4,10 @@ namespace PgCluster.Switchover;
 
 /// <summary>
 /// Keeps everybody from writing the tables of a database, whatever route and role they come by. First by locks, in one transaction that the server ends
-/// by itself when its owner dies or hangs; then, when that transaction flips the pointer, for good by triggers that refuse. What replication
-/// applies is let through, so that the old database can follow the new one.
+/// by itself when its owner dies or hangs; then, when that transaction flips the pointer, for good by <see cref="RefusalTriggers"/>.
 /// </summary>
 internal sealed class WriteFence : IFencedSource, IAsyncDisposable
 {
-    internal const string TriggerName = "pgcluster_switched_over";
-
     // A superuser's session looks for a cycle of waits after 20 ms, and then gives way; others give way often instead.
     private static readonly TimeSpan FirstPatience = TimeSpan.FromMilliseconds(100);
 
@@ -19,40 +16,41 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
 
     private readonly NpgsqlConnection _connection;
     private readonly IReadOnlyList<string> _relations;
+    private readonly SwitchoverLimits _limits;
+    private readonly TimeProvider _time;
     private readonly CancellationTokenSource _lost = new();
     private readonly CancellationTokenSource _over = new();
     private readonly SemaphoreSlim _turn = new(1, 1);
     private Task _alive = Task.CompletedTask;
 
-    private WriteFence(NpgsqlConnection connection, IReadOnlyList<string> relations)
-    {
-        _connection = connection;
-        _relations = relations;
-    }
+    private WriteFence(NpgsqlConnection connection, IReadOnlyList<string> relations, SwitchoverLimits limits, TimeProvider time) =>
+        (_connection, _relations, _limits, _time) = (connection, relations, limits, time);
 
     /// <summary>Cancelled when the server has ended the session: writers go on, and nothing may rely on the fence.</summary>
     public CancellationToken Lost => _lost.Token;
 
     /// <summary>Locks the tables against writes; returns when nobody writes any more.</summary>
     /// <param name="connection">The session that holds the executor's lock, outside a transaction; stays the caller's.</param>
-    /// <param name="tables">The tables; partitioned parents are added.</param>
+    /// <param name="database">The same database, for cancelling autovacuum.</param>
+    /// <param name="relations">The tables and their partitioned parents.</param>
     /// <param name="limits">How long to wait for writers, and how long the server lets the transaction idle before it ends it and lets them go on.</param>
     /// <param name="cancellationToken">Ends the wait; nothing stays locked.</param>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.BlockedBySessions"/>: somebody kept writing; and what <see cref="SwitchoverGuards.Explain"/> has.
     /// </exception>
     public static async Task<WriteFence> AcquireAsync(
-        NpgsqlConnection connection, IReadOnlyList<SwitchoverTable> tables, SwitchoverLimits limits, TimeProvider time, CancellationToken cancellationToken)
+        NpgsqlConnection connection, NpgsqlDataSource database, IReadOnlyList<string> relations, SwitchoverLimits limits, TimeProvider time,
+        CancellationToken cancellationToken)
     {
-        var fence = new WriteFence(connection, await WithParentsAsync(connection, tables, cancellationToken).ConfigureAwait(false));
+        var fence = new WriteFence(connection, relations, limits, time);
         try
         {
             var guards = new SwitchoverGuards(limits);
             await Sql.ExecuteAsync(connection, "BEGIN; SET LOCAL statement_timeout = 0", cancellationToken).ConfigureAwait(false);
             await guards.HoldAsync(connection, SwitchoverGuard.InProgress, cancellationToken).ConfigureAwait(false);
             await guards.HoldAsync(connection, SwitchoverGuard.StopTheWorld, cancellationToken).ConfigureAwait(false);
-            await fence.LockTablesAsync(limits.LockTimeout, time, cancellationToken).ConfigureAwait(false);
-            fence._alive = fence.StayAliveAsync(limits.IdleInTransactionTimeout / 3, time);
+            await fence.LockTablesAsync(database, cancellationToken).ConfigureAwait(false);
+            fence._alive = fence.StayAliveAsync();
             return fence;
         }
         catch
@@ -62,16 +60,16 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
         }
     }
 
-    /// <summary>Makes the refusal permanent and flips the pointer, in one transaction. This is the point of no return.</summary>
+    /// <summary>Makes the refusal permanent and flips the pointer, in the fence's transaction. Nothing is decided before <see cref="CommitAsync"/>.</summary>
     /// <param name="runId">The run; the pointer flips only for it.</param>
     /// <param name="message">What a refused writer is told.</param>
-    /// <param name="last">Runs in the transaction just before its commit; when it throws nothing is flipped.</param>
-    /// <param name="cancellationToken">Heard until the commit is sent.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: the pointer is not in progress for this run; nothing was changed.</exception>
+    /// <param name="last">Runs last in the transaction; throws when the pointer must not be flipped.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/>: the pointer is not in progress for this run.</exception>
     public async Task FlipAsync(Guid runId, string message, Func<NpgsqlConnection, Task> last, CancellationToken cancellationToken)
     {
         await StandStillAsync().ConfigureAwait(false);
-        await RefuseAsync(_connection, _relations, message, cancellationToken).ConfigureAwait(false);
+        await EventTriggers.MuteAsync(_connection, cancellationToken).ConfigureAwait(false);
+        await RefusalTriggers.RefuseAsync(_connection, _relations, message, cancellationToken).ConfigureAwait(false);
         if (await Sql.ScalarAsync(_connection, "SELECT 1 FROM pgcluster_switchover.state FOR UPDATE SKIP LOCKED", cancellationToken).ConfigureAwait(false) is null)
         {
             // The last look can often name the session.
@@ -87,7 +85,15 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
         }
 
         await last(_connection).ConfigureAwait(false);
-        await Sql.ExecuteAsync(_connection, "COMMIT", CancellationToken.None).ConfigureAwait(false);
+    }
+
+    /// <summary>The point of no return. Returns the server's warning when the commit's wait for a synchronous standby was cancelled.</summary>
+    public async Task<string?> CommitAsync(CancellationToken cancellationToken)
+    {
+        string? warning = null;
+        _connection.Notice += (_, e) => warning = e.Notice.InvariantSeverity == "WARNING" ? e.Notice.MessageText : warning;
+        await Sql.ExecuteAsync(_connection, "COMMIT", cancellationToken).ConfigureAwait(false);
+        return warning;
     }
 
     public async Task UseAsync(Func<NpgsqlConnection, Task> use)
@@ -103,54 +109,41 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
         }
     }
 
-    /// <summary>Makes a database refuse writes to the tables; what replication applies is let through.</summary>
-    internal static async Task CloseAsync(
-        NpgsqlConnection connection, IReadOnlyList<SwitchoverTable> tables, string message, CancellationToken cancellationToken) =>
-        await RefuseAsync(
-            connection, await WithParentsAsync(connection, tables, cancellationToken).ConfigureAwait(false), message, cancellationToken).ConfigureAwait(false);
-
-    /// <summary>Takes the refusal away: the database takes writes again.</summary>
-    internal static async Task OpenAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
-    {
-        const string Fenced = $"""
-            SELECT string_agg(format('DROP TRIGGER %I ON %s;', tgname, tgrelid::regclass), '') FROM pg_trigger
-            WHERE tgname = '{TriggerName}' AND NOT tgisinternal AND tgfoid = to_regproc('pgcluster_switchover.refuse_write')
-            """;
-        if (await Sql.ScalarAsync(connection, Fenced, cancellationToken).ConfigureAwait(false) is { } drop)
-        {
-            await Sql.ExecuteAsync(connection, drop, cancellationToken).ConfigureAwait(false);
-        }
-    }
-
     /// <summary>Lets writers go on, unless the pointer was flipped.</summary>
     public async ValueTask DisposeAsync()
     {
         await StandStillAsync().ConfigureAwait(false);
+        await TryAsync("ROLLBACK").ConfigureAwait(false);
+    }
+
+    /// <summary>False when the session is lost. One that does not answer within the idle timeout has been ended by the server.</summary>
+    private async Task<bool> TryAsync(string sql)
+    {
+        using var limit = new TimeLimit(_limits.IdleInTransactionTimeout, _time, CancellationToken.None);
         try
         {
-            await Sql.ExecuteAsync(_connection, "ROLLBACK", CancellationToken.None).ConfigureAwait(false);
+            await Sql.ExecuteAsync(_connection, sql, limit.Token).ConfigureAwait(false);
+            return true;
         }
-        catch (Exception e) when (e is NpgsqlException or InvalidOperationException)
+        catch (Exception e) when (e is NpgsqlException or InvalidOperationException or TimeoutException or OperationCanceledException)
         {
-            // The server has ended the session, and its locks with it.
+            return false;
         }
     }
 
     /// <summary>The server ends a session that says nothing in its transaction, for its owner may be dead: an owner that works elsewhere says that it lives.</summary>
-    private async Task StayAliveAsync(TimeSpan interval, TimeProvider time)
+    private async Task StayAliveAsync()
     {
-        while (!_over.IsCancellationRequested)
+        while (!_over.IsCancellationRequested && !_lost.IsCancellationRequested)
         {
-            await Task.Delay(interval, time, _over.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            try
+            await Task.Delay(_limits.IdleInTransactionTimeout / 3, _time, _over.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await UseAsync(async _ =>
             {
-                await UseAsync(c => _over.IsCancellationRequested ? Task.CompletedTask : Sql.ExecuteAsync(c, "SELECT", CancellationToken.None)).ConfigureAwait(false);
-            }
-            catch (Exception e) when (e is NpgsqlException or InvalidOperationException or TimeoutException)
-            {
-                await _lost.CancelAsync().ConfigureAwait(false);
-                return;
-            }
+                if (!_over.IsCancellationRequested && !await TryAsync("SELECT").ConfigureAwait(false))
+                {
+                    await _lost.CancelAsync().ConfigureAwait(false);
+                }
+            }).ConfigureAwait(false);
         }
     }
 
@@ -160,50 +153,7 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
         await _alive.ConfigureAwait(false);
     }
 
-    private static async Task<IReadOnlyList<string>> WithParentsAsync(
-        NpgsqlConnection connection, IReadOnlyList<SwitchoverTable> tables, CancellationToken cancellationToken)
-    {
-        var parents = await Sql.QueryAsync(
-            connection,
-            """
-            SELECT DISTINCT format('%I.%I', n.nspname, c.relname) FROM unnest(@leaves) AS leaf, pg_partition_ancestors(to_regclass(leaf)) AS a (relid)
-            JOIN pg_class c ON c.oid = a.relid JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.relkind = 'p'
-            """,
-            row => row.GetString(0), cancellationToken, ("leaves", tables.Where(t => t.IsPartition).Select(t => t.Name.Sql).ToArray())).ConfigureAwait(false);
-        return [.. tables.Select(t => t.Name.Sql), .. parents];
-    }
-
-    private static async Task RefuseAsync(NpgsqlConnection connection, IReadOnlyList<string> relations, string message, CancellationToken cancellationToken)
-    {
-        var body = $"""
-            BEGIN
-              IF pg_catalog.current_setting('{SwitchoverSession.ApplyingSetting}', true) IS DISTINCT FROM 'on' AND NOT EXISTS (
-                SELECT FROM pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()) AS a WHERE a.backend_type LIKE 'logical replication%') THEN
-                RAISE EXCEPTION USING ERRCODE = 'read_only_sql_transaction', MESSAGE = {TableName.Literal(message)};
-              END IF;
-              RETURN NULL;
-            END
-            """;
-        await Sql.ExecuteAsync(
-            connection,
-
-            // From 16 on a worker applies as the table's owner, who may not see what kind of session it is in.
-            "CREATE OR REPLACE FUNCTION pgcluster_switchover.refuse_write() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp "
-                + $"AS {TableName.Literal(body)}",
-            cancellationToken).ConfigureAwait(false);
-        foreach (var batch in relations.Chunk(200))
-        {
-            await Sql.ExecuteAsync(
-                connection,
-                string.Concat(batch.Select(relation =>
-                    $"DROP TRIGGER IF EXISTS {TriggerName} ON {relation}; CREATE TRIGGER {TriggerName} BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE "
-                    + $"ON {relation} FOR EACH STATEMENT EXECUTE FUNCTION pgcluster_switchover.refuse_write();"
-                    + $"ALTER TABLE {relation} ENABLE ALWAYS TRIGGER {TriggerName};")),
-                cancellationToken).ConfigureAwait(false);
-        }
-    }
-
-    private async Task LockTablesAsync(TimeSpan lockTimeout, TimeProvider time, CancellationToken cancellationToken)
+    private async Task LockTablesAsync(NpgsqlDataSource database, CancellationToken cancellationToken)
     {
         if (_relations.Count == 0)
         {
@@ -222,7 +172,7 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
             await Sql.ExecuteAsync(_connection, "ROLLBACK TO SAVEPOINT quick", cancellationToken).ConfigureAwait(false);
         }
 
-        var began = time.GetTimestamp();
+        var began = _time.GetTimestamp();
         var lockAll = $"LOCK TABLE {string.Join(", ", _relations.Select(r => $"ONLY {r}"))} IN SHARE ROW EXCLUSIVE MODE";
         for (; ; patience = TimeSpan.FromTicks(Math.Min(patience.Ticks * 2, LongestPatience.Ticks)))
         {
@@ -234,22 +184,21 @@ internal sealed class WriteFence : IFencedSource, IAsyncDisposable
                     cancellationToken).ConfigureAwait(false);
                 return;
             }
-            catch (PostgresException e) when (IsBlocked(e) && time.GetElapsedTime(began) < lockTimeout)
+            catch (PostgresException e) when (TableLocks.IsBlocked(e) && _time.GetElapsedTime(began) < _limits.LockTimeout)
             {
                 // Gives back what it had got, so that writers who wait for it finish.
                 await Sql.ExecuteAsync(_connection, "ROLLBACK TO SAVEPOINT fence", cancellationToken).ConfigureAwait(false);
+                await Sql.OnAsync(database, other => TableLocks.CancelAutovacuumAsync(other, _relations, cancellationToken), cancellationToken)
+                    .ConfigureAwait(false);
             }
-            catch (PostgresException e) when (IsBlocked(e))
+            catch (PostgresException e) when (TableLocks.IsBlocked(e))
             {
                 throw new PgClusterException(
                     Reason.BlockedBySessions,
-                    Invariant(
-                        $"the tables could not be locked against writes within {lockTimeout.TotalSeconds:0.###} s: a transaction holds on to one of them"), e);
+                    Invariant($"the tables could not be locked against writes within {_limits.LockTimeout.TotalSeconds:0.###} s"), e);
             }
         }
     }
-
-    private static bool IsBlocked(PostgresException e) => e.SqlState is PostgresErrorCodes.LockNotAvailable or PostgresErrorCodes.DeadlockDetected;
 }
 
 /// <summary>The session that keeps writers from the source's tables.</summary>

@@ -42,7 +42,8 @@ internal static class CatalogReader
             ORDER BY k.place),
           (SELECT x.extcondition[array_position(x.extconfig, c.oid)] FROM pg_extension x WHERE c.oid = ANY (x.extconfig) LIMIT 1),
           c.oid IN (SELECT o.conrelid FROM pg_constraint o JOIN pg_depend d ON d.classid = o.tableoid AND d.objid = o.oid
-            JOIN pg_proc p ON d.refclassid = p.tableoid AND d.refobjid = p.oid WHERE o.contype = 'c' AND p.provolatile <> 'i')
+            JOIN pg_proc p ON d.refclassid = p.tableoid AND d.refobjid = p.oid WHERE o.contype = 'c' AND p.provolatile <> 'i'),
+          c.oid IN (SELECT indrelid FROM pg_index WHERE indisprimary AND NOT indimmediate)
         FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
         WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND {Wanted}
         ORDER BY n.nspname, c.relname
@@ -121,7 +122,10 @@ internal static class CatalogReader
     /// <summary>Reads it in one consistent look.</summary>
     /// <param name="source">Either database.</param>
     /// <param name="options">What is moved.</param>
-    public static async Task<SwitchoverCatalog> ReadAsync(NpgsqlDataSource source, SwitchoverOptions options, CancellationToken cancellationToken)
+    public static Task<SwitchoverCatalog> ReadAsync(NpgsqlDataSource source, SwitchoverOptions options, CancellationToken cancellationToken) =>
+        TableLocks.RepeatAsync(() => ReadOnceAsync(source, options, cancellationToken));
+
+    private static async Task<SwitchoverCatalog> ReadOnceAsync(NpgsqlDataSource source, SwitchoverOptions options, CancellationToken cancellationToken)
     {
         var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var connectionGuard = connection.ConfigureAwait(false);
@@ -129,7 +133,8 @@ internal static class CatalogReader
         await using var transactionGuard = transaction.ConfigureAwait(false);
 
         // Types and expressions are printed with a schema unless the role's search_path shows it: two roles would see two texts.
-        await Sql.ExecuteAsync(connection, "SET LOCAL search_path = pg_catalog; SET LOCAL jit = off", cancellationToken).ConfigureAwait(false);
+        await Sql.ExecuteAsync(connection, $"SET LOCAL search_path = pg_catalog; SET LOCAL jit = off; {TableLocks.GiveWay}", cancellationToken)
+            .ConfigureAwait(false);
         var columns = (await ListAsync(Columns, row => (Table: row.GetFieldValue<uint>(0), Column: new SwitchoverColumn(
             row.GetString(1), row.GetString(2), row.GetBoolean(3), row.GetBoolean(4), row.GetString(5), row.GetString(6), row.GetString(7),
             row.GetBoolean(8)))).ConfigureAwait(false)).ToLookup(c => c.Table, c => c.Column);
@@ -148,6 +153,7 @@ internal static class CatalogReader
             KeyOperatorSchemas = row.GetFieldValue<string[]>(11),
             UsersRows = row.IsDBNull(12) ? null : row.GetString(12),
             HasMutableCheck = row.GetBoolean(13),
+            HasDeferrableKey = row.GetBoolean(14),
             Columns = [.. columns[row.GetFieldValue<uint>(0)]],
         }).ConfigureAwait(false);
         var sequences = await ListAsync(
@@ -172,12 +178,9 @@ internal static class CatalogReader
     }
 
     /// <summary>A statement with the parameters of <see cref="Wanted"/> written into it.</summary>
-    internal static string WithValues(string sql, SwitchoverOptions options)
-    {
-        return string.Join(Of(options.Schemas), sql.Split("@schemas").Select(part => part.Replace("@excluded", Of(options.ExcludedTables.Select(ToLike)), StringComparison.Ordinal)));
-
-        static string Of(IEnumerable<string> texts) => $"ARRAY[{string.Join(", ", texts.Select(TableName.Literal))}]::text[]";
-    }
+    internal static string WithValues(string sql, SwitchoverOptions options) => string.Join(
+        Sql.TextArray(options.Schemas),
+        sql.Split("@schemas").Select(part => part.Replace("@excluded", Sql.TextArray(options.ExcludedTables.Select(ToLike)), StringComparison.Ordinal)));
 
     private static TableName Name(NpgsqlDataReader row, int column = 0) => new(row.GetString(column), row.GetString(column + 1));
 

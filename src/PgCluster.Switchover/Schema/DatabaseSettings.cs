@@ -50,9 +50,9 @@ internal static class DatabaseSettings
     internal static string WithoutValue(PostgresException e) => e.SqlState == PostgresErrorCodes.InvalidParameterValue ? "a value is not valid there" : e.MessageText;
 
     /// <summary>Sets on the target what it lacks. What it refuses is reported, and ends nothing.</summary>
-    internal static async Task<string> BringAsync(SwitchoverDatabases databases, CancellationToken cancellationToken)
+    internal static async Task<string> BringAsync(SwitchoverDatabases databases, SwitchoverOptions options, CancellationToken cancellationToken)
     {
-        var wanted = await ReadAsync(databases.Source, cancellationToken).ConfigureAwait(false);
+        var wanted = (await ReadAsync(databases.Source, cancellationToken).ConfigureAwait(false)).FindAll(s => s.IsWantedBy(options));
         var there = await ReadAsync(databases.Target, cancellationToken).ConfigureAwait(false);
         var name = await Sql.ScalarAsync(databases.Target, "SELECT quote_ident(current_database())", cancellationToken).ConfigureAwait(false);
         var refused = new Dictionary<string, string>();
@@ -81,6 +81,8 @@ internal static class DatabaseSettings
 /// <param name="Value">The rest of that statement. May be a secret.</param>
 internal sealed record DatabaseSetting(string Name, string Command, string Value)
 {
+    public bool IsWantedBy(SwitchoverOptions options) => !(options.NoOwner && Name == "the owner");
+
     /// <summary>Whether a run sets it: what the target has a value of its own for stays.</summary>
     public bool IsBroughtTo(IEnumerable<DatabaseSetting> target) => Command.Length > 0 && target.All(s => s.Name != Name);
 

@@ -45,19 +45,10 @@ internal static class RoleTransfer
     /// <exception cref="PgClusterException"><see cref="Reason.PreflightFailed"/>: the target refuses one, and why.</exception>
     internal static async Task<string> BringAsync(NpgsqlDataSource source, NpgsqlDataSource target, bool trial, CancellationToken cancellationToken)
     {
-        const string Names = "SELECT rolname::text FROM pg_roles ORDER BY 1";
-        var roles = Missing(
-            await Sql.ListAsync(source, Names, cancellationToken).ConfigureAwait(false), await Sql.ListAsync(target, Names, cancellationToken).ConfigureAwait(false));
+        var withVerifiers = !trial && await Sql.ScalarAsync(source, "SHOW is_superuser", cancellationToken).ConfigureAwait(false) == "on";
+        var statements = await StatementsAsync(source, target, withVerifiers, cancellationToken).ConfigureAwait(false);
         var connection = await target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
-        var withVerifiers = !trial && await Sql.ScalarAsync(source, "SHOW is_superuser", cancellationToken).ConfigureAwait(false) == "on";
-        var settings = await DatabaseSettings.ReadAsync(source, cancellationToken).ConfigureAwait(false);
-        (string Role, string Text)[] statements =
-        [
-            .. await ReadAsync(Statements).ConfigureAwait(false),
-            .. withVerifiers ? await ReadAsync(Verifiers).ConfigureAwait(false) : [],
-            .. roles.SelectMany(role => settings.Where(s => s.HoldsEverywhereFor(role)).Select(s => (role, $"ALTER ROLE {TableName.Quote(role)} {s.Value}"))),
-        ];
         await Sql.ExecuteAsync(connection, $"BEGIN; SET LOCAL statement_timeout = '15s'; {Sql.Unlogged(connection)}", cancellationToken).ConfigureAwait(false);
         foreach (var (role, text) in statements)
         {
@@ -72,10 +63,28 @@ internal static class RoleTransfer
         }
 
         await Sql.ExecuteAsync(connection, trial ? "ROLLBACK" : "COMMIT", cancellationToken).ConfigureAwait(false);
-        return roles.Length == 0 ? "no role was missing" : $"made {string.Join(", ", roles)}{(withVerifiers ? "" : "; without passwords")}";
+        var made = string.Join(", ", statements.Where(s => s.Text.StartsWith("CREATE", StringComparison.Ordinal)).Select(s => s.Role));
+        return made.Length == 0 ? "no role was missing" : $"made {made}{(withVerifiers ? "" : "; without passwords")}";
+    }
+
+    /// <summary>The statements that create the missing roles, each with the role that it is about.</summary>
+    internal static async Task<(string Role, string Text)[]> StatementsAsync(
+        NpgsqlDataSource source, NpgsqlDataSource target, bool withVerifiers, CancellationToken cancellationToken)
+    {
+        const string Names = "SELECT rolname::text FROM pg_roles ORDER BY 1";
+        var roles = Missing(
+            await Sql.ListAsync(source, Names, cancellationToken).ConfigureAwait(false), await Sql.ListAsync(target, Names, cancellationToken).ConfigureAwait(false));
+        var (major, maker) = await Sql.OnAsync(target, c => Task.FromResult((c.PostgreSqlVersion.Major, c.UserName ?? "")), cancellationToken).ConfigureAwait(false);
+        var settings = await DatabaseSettings.ReadAsync(source, cancellationToken).ConfigureAwait(false);
+        return
+        [
+            .. await ReadAsync(Statements).ConfigureAwait(false),
+            .. withVerifiers ? await ReadAsync(Verifiers).ConfigureAwait(false) : [],
+            .. roles.SelectMany(role => settings.Where(s => s.HoldsEverywhereFor(role)).Select(s => (role, $"ALTER ROLE {TableName.Quote(role)} {s.Value}"))),
+        ];
 
         Task<List<(string, string)>> ReadAsync(string sql) => Sql.QueryAsync(
             source, sql, row => (row.GetString(2), row.GetString(1)), cancellationToken,
-            ("roles", roles), ("options", connection.PostgreSqlVersion.Major >= 16), ("maker", connection.UserName ?? ""));
+            ("roles", roles), ("options", major >= 16), ("maker", maker));
     }
 }

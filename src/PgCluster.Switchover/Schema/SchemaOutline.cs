@@ -32,7 +32,7 @@ internal static class SchemaOutline
           UNION ALL SELECT 'constraint ' || conname || ' of ' || name, ROW(contype, conkey, confrelid, confupdtype, confdeltype, condeferrable, convalidated, conbin)::text, false
             FROM relations r JOIN pg_constraint ON conrelid = r.oid
           UNION ALL SELECT 'trigger ' || tgname || ' of ' || name, ROW(tgfoid, tgtype, tgenabled, tgqual)::text, false FROM relations r JOIN pg_trigger ON tgrelid = r.oid
-            WHERE NOT tgisinternal AND tgname <> '{WriteFence.TriggerName}' AND tgname !~ '^{ChangeTracking.RowTrigger}'
+            WHERE NOT tgisinternal AND tgname <> '{RefusalTriggers.Name}' AND tgname !~ '^{ChangeTracking.RowTrigger}'
           UNION ALL SELECT CASE rulename WHEN '_RETURN' THEN 'view ' ELSE 'rule ' || rulename || ' of ' END || name, ev_action::text, false
             FROM relations r JOIN pg_rewrite ON ev_class = r.oid
           UNION ALL SELECT 'policy ' || polname || ' of ' || name, ROW(polcmd, polroles, polqual, polwithcheck)::text, false FROM relations r JOIN pg_policy ON polrelid = r.oid
@@ -52,7 +52,7 @@ internal static class SchemaOutline
 
     /// <summary>What has changed since the database's run last began; null when nothing has, or no run has kept an outline.</summary>
     internal static async Task<SchemaChanges?> SinceKeptAsync(NpgsqlConnection connection, IReadOnlyList<SchemaObject> now, CancellationToken cancellationToken) =>
-        await Sql.ScalarAsync(connection, $"SELECT 1 WHERE has_table_privilege(to_regclass('{Kept}'), 'SELECT')", cancellationToken).ConfigureAwait(false) is not null
+        await Sql.HasTableAsync(connection, Kept, cancellationToken).ConfigureAwait(false)
         && await Sql.QueryAsync(
             connection, $"SELECT name, digest, shapes_rows FROM {Kept} JOIN {CatalogReader.OwnSchema}.state USING (run_id)", Read,
             cancellationToken).ConfigureAwait(false) is { Count: > 0 } kept
@@ -64,7 +64,7 @@ internal static class SchemaOutline
         Sql.ExecuteAsync(
             connection,
             $"""
-            DROP TABLE IF EXISTS {Kept}; CREATE TABLE {Kept} (run_id uuid, name text, digest text, shapes_rows boolean);
+            CREATE TABLE IF NOT EXISTS {Kept} (run_id uuid, name text, digest text, shapes_rows boolean); DELETE FROM {Kept};
             INSERT INTO {Kept} SELECT @run, * FROM unnest(@names, @digests, @shapes)
             """,
             cancellationToken,

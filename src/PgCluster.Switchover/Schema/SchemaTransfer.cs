@@ -13,12 +13,6 @@ namespace PgCluster.Switchover;
 internal sealed class SchemaTransfer(
     SwitchoverDatabases databases, SwitchoverOptions options, SchemaInventory? before, TimeProvider time) : IDisposable
 {
-    // Entries that make one object each, by the catalog that the object is in; a second run leaves out those that are there.
-    private static readonly Dictionary<int, string> MadeOnce = new()
-    {
-        [1259] = "INDEX ", [2606] = "", [2620] = "", [2618] = "", [3256] = "", [3381] = "", [3466] = "",
-    };
-
     // Stands in every inventory but those of the first release, which overlooked partitioned tables: by one of those none may be taken for ours.
     internal const string WithPartitioned = "with partitioned tables";
 
@@ -44,12 +38,15 @@ internal sealed class SchemaTransfer(
         ORDER BY 1
         """;
 
+    // What post-data creates, and a second attempt leaves out. That includes functions and materialized views that depend on a key. A view
+    // that depends on one is a stub until post-data replaces its rule _RETURN, so that rule never counts as there.
     private const string PostDataObjects = """
         SELECT i.type || ' ' || i.identity FROM (
-          SELECT 'pg_class'::regclass AS classid, oid FROM pg_class WHERE relkind IN ('i', 'I') AND oid >= 16384
+          SELECT 'pg_class'::regclass AS classid, oid FROM pg_class WHERE relkind IN ('i', 'I', 'm') AND oid >= 16384
+          UNION ALL SELECT 'pg_proc'::regclass, oid FROM pg_proc WHERE oid >= 16384
           UNION ALL SELECT 'pg_constraint'::regclass, oid FROM pg_constraint WHERE oid >= 16384
           UNION ALL SELECT 'pg_trigger'::regclass, oid FROM pg_trigger WHERE NOT tgisinternal
-          UNION ALL SELECT 'pg_rewrite'::regclass, oid FROM pg_rewrite WHERE oid >= 16384
+          UNION ALL SELECT 'pg_rewrite'::regclass, oid FROM pg_rewrite WHERE oid >= 16384 AND rulename <> '_RETURN'
           UNION ALL SELECT 'pg_policy'::regclass, oid FROM pg_policy
           UNION ALL SELECT 'pg_statistic_ext'::regclass, oid FROM pg_statistic_ext
           UNION ALL SELECT 'pg_event_trigger'::regclass, oid FROM pg_event_trigger) AS o, pg_identify_object(o.classid, o.oid, 0) AS i
@@ -70,12 +67,12 @@ internal sealed class SchemaTransfer(
         "foreign table", "event trigger", "operator family", "operator class", "composite type", "statistics object",
     ];
 
-    private string? _directory;
+    private SchemaArchive? _archive;
 
     /// <summary>What the target held before anything was brought over; null until <see cref="PreDataAsync"/> has looked.</summary>
     public SchemaInventory? Before { get; private set; } = before;
 
-    private string Archive => Path.Combine(_directory ??= Directory.CreateTempSubdirectory("pgcluster-schema-").FullName, "schema.dump");
+    private string[] InParallel => ["--exit-on-error", Invariant($"--jobs={options.Jobs}")];
 
     /// <summary>Looks at what the target holds; to be kept before <see cref="PreDataAsync"/> is called, so that another process can undo it.</summary>
     public async Task<SchemaInventory> LookAsync(CancellationToken cancellationToken) =>
@@ -89,28 +86,42 @@ internal sealed class SchemaTransfer(
     {
         var began = time.GetTimestamp();
         await LookAsync(cancellationToken).ConfigureAwait(false);
-        var tool = await DumpAsync(cancellationToken).ConfigureAwait(false);
-        foreach (var statement in await NamesAsync(databases.Source, CatalogReader.WithValues(ExtensionSchemas, options), cancellationToken).ConfigureAwait(false))
+        var archive = await ArchiveAsync(cancellationToken).ConfigureAwait(false);
+        foreach (var statement in await ExtensionSchemasAsync(cancellationToken).ConfigureAwait(false))
         {
             await NamesAsync(databases.Target, statement, cancellationToken).ConfigureAwait(false);
         }
 
-        // Of a whole database pg_dump does not make public, but gives it its owner.
-        var entries = await EntriesAsync(tool, ["--section=pre-data"], cancellationToken).ConfigureAwait(false);
-        var there = await ThereAsync(
-            [.. entries.Where(e => e.Is("SCHEMA") && (options.Schemas.Count > 0 || !e.Is("SCHEMA - public")))], Inventory, cancellationToken).ConfigureAwait(false);
-        await RestoreAsync(tool, [.. entries.Except(there).Where(e => !e.MayFail)], ["--single-transaction"], cancellationToken).ConfigureAwait(false);
-        return Invariant($"tables and types brought over with pg_dump {tool.Major} in {time.GetElapsedTime(began).TotalSeconds:0.0} s");
+        var entries = await PreDataEntriesAsync(archive, cancellationToken).ConfigureAwait(false);
+        await archive.RestoreAsync(entries, ["--single-transaction"], asReplica: false, cancellationToken).ConfigureAwait(false);
+        return Invariant($"tables and types brought over with pg_dump {archive.Tool.Major} in {time.GetElapsedTime(began).TotalSeconds:0.0} s");
+    }
+
+    /// <summary>Restores the missing roles and the whole schema, and rolls that back. Returns what psql says when it fails, or null.</summary>
+    /// <inheritdoc cref="PreDataAsync" path="/exception"/>
+    public async Task<string?> TryAsync(CancellationToken cancellationToken)
+    {
+        var archive = await ArchiveAsync(cancellationToken).ConfigureAwait(false);
+        var roles = options.CopyRoles
+            ? await RoleTransfer.StatementsAsync(databases.Source, databases.Target, withVerifiers: false, cancellationToken).ConfigureAwait(false)
+            : [];
+        return await archive.TryAsync(
+            [.. roles.Select(r => r.Text), .. await ExtensionSchemasAsync(cancellationToken).ConfigureAwait(false)],
+            [
+                .. await PreDataEntriesAsync(archive, cancellationToken).ConfigureAwait(false),
+                .. (await MissingAsync(archive, cancellationToken).ConfigureAwait(false)).Missing,
+            ],
+            cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Makes the keys by which replication finds rows, ahead of <see cref="PostDataAsync"/>.</summary>
     public async Task KeysAsync(CancellationToken cancellationToken)
     {
-        var tool = await DumpAsync(cancellationToken).ConfigureAwait(false);
+        var archive = await ArchiveAsync(cancellationToken).ConfigureAwait(false);
         var identities = await NamesAsync(databases.Source, "SELECT indexrelid FROM pg_index WHERE indisreplident", cancellationToken).ConfigureAwait(false);
-        var (missing, _) = await MissingAsync(tool, cancellationToken).ConfigureAwait(false);
+        var (missing, _) = await MissingAsync(archive, cancellationToken).ConfigureAwait(false);
         var keys = missing.FindAll(e => e.Is("CONSTRAINT") || (e.Is("INDEX") && identities.Contains(Invariant($"{e.Oid}"))));
-        await RestoreAsync(tool, keys, ["--exit-on-error", Invariant($"--jobs={options.Jobs}")], cancellationToken).ConfigureAwait(false);
+        await archive.RestoreAsync(keys, InParallel, asReplica: true, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Makes indexes, keys, constraints, triggers and foreign keys. Can be repeated: what is there is left out.</summary>
@@ -118,32 +129,38 @@ internal sealed class SchemaTransfer(
     public async Task<string> PostDataAsync(CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
-        var tool = _directory is not null && File.Exists(Archive)
-            ? await FindToolAsync(cancellationToken).ConfigureAwait(false)
-            : await DumpAsync(cancellationToken).ConfigureAwait(false);
-        var (missing, left) = await MissingAsync(tool, cancellationToken).ConfigureAwait(false);
+        var archive = await ArchiveAsync(cancellationToken).ConfigureAwait(false);
+        var (missing, left) = await MissingAsync(archive, cancellationToken).ConfigureAwait(false);
+
+        // Event triggers come last, because one that is ENABLE ALWAYS fires for whatever follows.
+        var eventTriggers = missing.FindAll(IsOfEventTrigger);
         try
         {
-            await RestoreAsync(tool, missing, ["--exit-on-error", Invariant($"--jobs={options.Jobs}")], cancellationToken).ConfigureAwait(false);
+            await archive.RestoreAsync([.. missing.Except(eventTriggers)], InParallel, asReplica: true, cancellationToken).ConfigureAwait(false);
         }
         catch (PgClusterException) when (options.Jobs > 1)
         {
             // Workers can deadlock with each other: an index being attached to a partitioned one, and a foreign key. One alone cannot, and meets any other error again.
-            var (rest, _) = await MissingAsync(tool, cancellationToken).ConfigureAwait(false);
-            await RestoreAsync(tool, rest, ["--exit-on-error"], cancellationToken).ConfigureAwait(false);
+            var (rest, _) = await MissingAsync(archive, cancellationToken).ConfigureAwait(false);
+            await archive.RestoreAsync([.. rest.Except(eventTriggers)], ["--exit-on-error"], asReplica: true, cancellationToken).ConfigureAwait(false);
         }
 
         var said = Invariant($"{missing.Count} indexes, constraints and triggers made in {time.GetElapsedTime(began).TotalSeconds:0.0} s")
             + (left > 0 ? Invariant($", {left} were there") : "");
         try
         {
-            await RestoreAsync(tool, (await EntriesAsync(tool, [], cancellationToken).ConfigureAwait(false)).FindAll(e => e.MayFail), [], cancellationToken).ConfigureAwait(false);
-            return said;
+            var optional = (await archive.EntriesAsync(null, cancellationToken).ConfigureAwait(false)).FindAll(e => e.MayFail);
+            await archive.RestoreAsync(optional, [], asReplica: true, cancellationToken).ConfigureAwait(false);
         }
         catch (PgClusterException e) when (e.Reason == Reason.PreflightFailed)
         {
-            return $"{said}; comments or default privileges were left out: {e.Message}";
+            said += $"; comments or default privileges were left out: {e.Message}";
         }
+
+        await archive.RestoreAsync(eventTriggers, ["--single-transaction"], asReplica: true, cancellationToken).ConfigureAwait(false);
+        return said;
+
+        static bool IsOfEventTrigger(SchemaEntry entry) => entry.Is("EVENT TRIGGER") || entry.Is("COMMENT - EVENT TRIGGER");
     }
 
     /// <summary>Drops what is on the target and was not there before; can be repeated.</summary>
@@ -174,11 +191,8 @@ internal sealed class SchemaTransfer(
     /// <summary>Forgets the schema that was read.</summary>
     public void Dispose()
     {
-        if (_directory is not null)
-        {
-            Directory.Delete(_directory, recursive: true);
-            _directory = null;
-        }
+        _archive?.Dispose();
+        _archive = null;
     }
 
     /// <summary>Schemas take what is in them along; tables go before the sequences and types of their columns.</summary>
@@ -205,83 +219,26 @@ internal sealed class SchemaTransfer(
         return $"DROP {keyword} IF EXISTS{name[type.Length..]} CASCADE";
     }
 
-    private async Task<SchemaTool> FindToolAsync(CancellationToken cancellationToken)
+    private async Task<SchemaArchive> ArchiveAsync(CancellationToken cancellationToken) =>
+        _archive ??= await SchemaArchive.DumpAsync(databases, options, time, cancellationToken).ConfigureAwait(false);
+
+    private Task<List<string>> ExtensionSchemasAsync(CancellationToken cancellationToken) =>
+        NamesAsync(databases.Source, CatalogReader.WithValues(ExtensionSchemas, options), cancellationToken);
+
+    private async Task<List<SchemaEntry>> PreDataEntriesAsync(SchemaArchive archive, CancellationToken cancellationToken)
     {
-        var majors = await SwitchoverSession.GuardAsync(
-            "Reading the servers' versions",
-            () => Task.WhenAll(Sql.MajorAsync(databases.Source, cancellationToken), Sql.MajorAsync(databases.Target, cancellationToken))).ConfigureAwait(false);
-        var tool = await SchemaTool.FindAsync(majors[0], majors[1], time, cancellationToken).ConfigureAwait(false);
-        return SchemaToolRule.Check(tool?.Major, majors[0], majors[1]) is { Status: CheckStatus.Failed } check
-            ? throw new PgClusterException(check.Reason, $"{check.Evidence} -- {check.Remedy}")
-            : tool!;
-    }
-
-    private async Task<SchemaTool> DumpAsync(CancellationToken cancellationToken)
-    {
-        var tool = await FindToolAsync(cancellationToken).ConfigureAwait(false);
-        List<string> arguments =
-        [
-            "--schema-only", "--format=custom", "--no-password", "--no-publications", "--no-subscriptions", "--no-tablespaces", "--lock-wait-timeout=30s",
-            "--exclude-schema=" + CatalogReader.OwnSchema, "--file=" + Archive,
-        ];
-        arguments.AddRange(options.Schemas.Select(s => "--schema=" + TableName.Quote(s)));
-        if (options.Schemas.Count > 0 && tool.Major >= 14)
-        {
-            // With chosen schemas pg_dump leaves extensions out, and with them the types of columns.
-            arguments.Add("--extension=*");
-        }
-
-        var environment = await EnvironmentAsync(databases.Source, databases.SourceUri, cancellationToken).ConfigureAwait(false);
-        await RunAsync(tool.Dump, arguments, environment, cancellationToken).ConfigureAwait(false);
-        return tool;
-    }
-
-    private static async Task<IReadOnlyDictionary<string, string?>> EnvironmentAsync(NpgsqlDataSource database, LibpqUri uri, CancellationToken cancellationToken) =>
-        ClientEnvironment.Of(
-            uri, await SwitchoverSession.GuardAsync($"Connecting to {uri}", () => SessionDefaults.OptionsAsync(database, uri, cancellationToken)).ConfigureAwait(false));
-
-    private async Task RestoreAsync(SchemaTool tool, List<SchemaEntry> entries, IReadOnlyList<string> arguments, CancellationToken cancellationToken)
-    {
-        if (entries.Count == 0)
-        {
-            return;
-        }
-
-        var list = Archive + ".list";
-        await File.WriteAllLinesAsync(list, entries.Select(e => e.Line), cancellationToken).ConfigureAwait(false);
-        await RunAsync(
-            tool.Restore,
-            [.. arguments, "--use-list=" + list, "--no-password", "--no-tablespaces", "--dbname=" + ClientEnvironment.Database(databases.TargetUri), Archive],
-            await EnvironmentAsync(databases.Target, databases.TargetUri, cancellationToken).ConfigureAwait(false),
-            cancellationToken).ConfigureAwait(false);
-    }
-
-    private async Task<string> RunAsync(
-        string program, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string?> environment, CancellationToken cancellationToken)
-    {
-        var command = new ProgramCommand(program, arguments) { Environment = environment };
-        var (code, output, error) = await ProgramRunner.RunAsync(command, Timeout.InfiniteTimeSpan, time, cancellationToken).ConfigureAwait(false);
-        var said = Invariant($"'{program}' failed with exit code {code}: {error.Trim()}");
-
-        // The programs give no SQLSTATE.
-        return code == 0 ? output
-            : error.Contains("violates foreign key", StringComparison.Ordinal) || error.Contains("could not create unique index", StringComparison.Ordinal)
-                ? throw new PgClusterException(Reason.DataRejected, $"{said} -- correct those rows on the source and start again")
-                : throw new PgClusterException(Reason.PreflightFailed, said);
-    }
-
-    private async Task<List<SchemaEntry>> EntriesAsync(SchemaTool tool, IReadOnlyList<string> arguments, CancellationToken cancellationToken)
-    {
-        var all = await RunAsync(tool.Restore, ["--list", .. arguments, Archive], new Dictionary<string, string?>(), cancellationToken).ConfigureAwait(false);
-        return [.. all.Split('\n').Select(SchemaEntry.TryParse).OfType<SchemaEntry>().Where(e => !IsOurs(e))];
+        // Of a whole database pg_dump does not make public, but gives it its owner.
+        var entries = await archive.EntriesAsync("pre-data", cancellationToken).ConfigureAwait(false);
+        var there = await ThereAsync(
+            [.. entries.Where(e => e.Is("SCHEMA") && (options.Schemas.Count > 0 || !e.Is("SCHEMA - public")))], Inventory, cancellationToken).ConfigureAwait(false);
+        return [.. entries.Except(there).Where(e => !e.MayFail)];
     }
 
     /// <summary>What is still to be made after the rows, and how much is there.</summary>
-    private async Task<(List<SchemaEntry> Missing, int There)> MissingAsync(SchemaTool tool, CancellationToken cancellationToken)
+    private async Task<(List<SchemaEntry> Missing, int There)> MissingAsync(SchemaArchive archive, CancellationToken cancellationToken)
     {
-        var entries = await EntriesAsync(tool, ["--section=post-data"], cancellationToken).ConfigureAwait(false);
-        var once = entries.FindAll(e => MadeOnce.TryGetValue(e.Catalog, out var kind) && e.Text.StartsWith(kind, StringComparison.Ordinal));
-        var there = await ThereAsync(once, PostDataObjects, cancellationToken).ConfigureAwait(false);
+        var entries = await archive.EntriesAsync("post-data", cancellationToken).ConfigureAwait(false);
+        var there = await ThereAsync(entries.FindAll(e => e.Catalog != 0), PostDataObjects, cancellationToken).ConfigureAwait(false);
         return ([.. entries.Except(there).Where(e => !e.MayFail)], there.Count);
     }
 
@@ -292,10 +249,6 @@ internal sealed class SchemaTransfer(
         var theirs = (await NamesAsync(databases.Target, objects, cancellationToken).ConfigureAwait(false)).ToHashSet(StringComparer.Ordinal);
         return entries.FindAll(e => ours.TryGetValue((e.Catalog, e.Oid), out var name) && theirs.Contains(name));
     }
-
-    /// <summary>Triggers of a run that goes on, or of the run before, stand on the application's tables.</summary>
-    private static bool IsOurs(SchemaEntry entry) => (entry.Is("TRIGGER") || entry.Is("EVENT TRIGGER"))
-        && (entry.Text.Contains($" {ChangeTracking.RowTrigger}", StringComparison.Ordinal) || entry.Text.Contains($" {WriteFence.TriggerName} ", StringComparison.Ordinal));
 
     private async Task<Dictionary<(int Catalog, uint Oid), string>> IdentifyAsync(List<SchemaEntry> entries, CancellationToken cancellationToken) =>
         (await Sql.QueryAsync(

@@ -67,6 +67,9 @@ internal sealed record SwitchoverTable
     /// <summary>True when a check of it calls a function that may read other tables.</summary>
     public bool HasMutableCheck { get; init; }
 
+    /// <summary>True when its primary key is deferrable, and so does not identify a row at every moment.</summary>
+    public bool HasDeferrableKey { get; init; }
+
     /// <summary>Lower ones get their rows first: PostGIS looks into its own table for each value that it takes, and a check may look into any.</summary>
     public int FillOrder => OfExtension ? 0 : HasMutableCheck ? 2 : 1;
 

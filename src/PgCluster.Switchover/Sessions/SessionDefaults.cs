@@ -15,10 +15,12 @@ internal sealed class SessionDefaults(string connectionString)
     // A busy pooler may hide once that it shares backends.
     private const int Rounds = 5;
 
-    // The application's schemas stay on the path, behind the system's: its checks and event triggers run in our sessions. A flip has to be on disk.
+    // The application's schemas stay on the path, behind the system's: its checks run in our sessions. A flip has to be on disk.
+    // The DDL of a replica session fires no ordinary event trigger.
     private const string Adjusted = """
         SELECT pg_catalog.set_config('search_path', pg_catalog.rtrim(pg_catalog.concat('pg_catalog, ', pg_catalog.current_setting('search_path')), ', '), false);
-        SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'
+        SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off';
+        DO 'BEGIN SET session_replication_role = replica; EXCEPTION WHEN insufficient_privilege THEN NULL; END'
         """;
 
     private static readonly (string Name, string Value, int Since)[] Settings =
@@ -39,11 +41,14 @@ internal sealed class SessionDefaults(string connectionString)
             .Prepend(uri.Options).Append("-c search_path=pg_catalog")).Trim();
 
     /// <summary>The same for the server behind a data source; behind a pooler only the URI's own.</summary>
-    internal static async Task<string?> OptionsAsync(NpgsqlDataSource database, LibpqUri uri, CancellationToken cancellationToken)
+    internal static async Task<string?> OptionsAsync(NpgsqlDataSource database, LibpqUri uri, bool asReplica, CancellationToken cancellationToken)
     {
         var connection = await database.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = connection.ConfigureAwait(false);
-        return await IsRelayedAsync(connection, cancellationToken).ConfigureAwait(false) ? uri.Options : Options(uri, connection.PostgreSqlVersion.Major);
+        var replica = asReplica && await Sql.ScalarAsync(connection, "SHOW session_replication_role", cancellationToken).ConfigureAwait(false) == "replica";
+        return await IsRelayedAsync(connection, cancellationToken).ConfigureAwait(false)
+            ? uri.Options
+            : Options(uri, connection.PostgreSqlVersion.Major) + (replica ? " -c session_replication_role=replica" : "");
     }
 
     /// <summary>A pooler answers a login with a process id of its own.</summary>

@@ -30,7 +30,28 @@ internal static class Sql
         return batch.BatchCommands.Count == 0 ? 0 : await batch.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Reads the rows of a query.</summary>
+    /// <summary>Runs the statements that a query returns as one text. False when it returns null.</summary>
+    internal static async Task<bool> ExecuteGeneratedAsync(NpgsqlConnection connection, string query, CancellationToken cancellationToken)
+    {
+        if (await ScalarAsync(connection, query, cancellationToken).ConfigureAwait(false) is not { } statements)
+        {
+            return false;
+        }
+
+        await ExecuteAsync(connection, statements, cancellationToken).ConfigureAwait(false);
+        return true;
+    }
+
+    /// <summary>Whether a table, named as schema.table without quotes, exists and can be read.</summary>
+    internal static Task<bool> HasTableAsync(NpgsqlConnection connection, string table, CancellationToken cancellationToken) => ScalarAsync<bool>(
+        connection,
+        """
+        SELECT EXISTS (SELECT FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+          WHERE (n.nspname, c.relname) = (@schema::name, @name::name) AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'))
+        """,
+        cancellationToken, ("schema", table.Split('.')[0]), ("name", table.Split('.')[1]));
+
+    /// <summary>Reads the rows of one or more queries.</summary>
     internal static async Task<List<T>> QueryAsync<T>(
         NpgsqlConnection connection, string sql, Func<NpgsqlDataReader, T> read, CancellationToken cancellationToken, params (string, object?)[] parameters)
     {
@@ -38,10 +59,14 @@ internal static class Sql
         var reader = await command.ExecuteReaderAsync(cancellationToken).ConfigureAwait(false);
         await using var guard = reader.ConfigureAwait(false);
         var rows = new List<T>();
-        while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
+        do
         {
-            rows.Add(read(reader));
+            while (await reader.ReadAsync(cancellationToken).ConfigureAwait(false))
+            {
+                rows.Add(read(reader));
+            }
         }
+        while (await reader.NextResultAsync(cancellationToken).ConfigureAwait(false));
 
         return rows;
     }
@@ -72,6 +97,17 @@ internal static class Sql
         await using var guard = connection.ConfigureAwait(false);
         return await use(connection).ConfigureAwait(false);
     }
+
+    internal static async Task OnAsync(NpgsqlDataSource source, Func<NpgsqlConnection, Task> use, CancellationToken cancellationToken)
+    {
+        var connection = await source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+        await using var guard = connection.ConfigureAwait(false);
+        await use(connection).ConfigureAwait(false);
+    }
+
+    internal static string TextArray(IEnumerable<string> texts) => $"ARRAY[{string.Join(", ", texts.Select(TableName.Literal))}]::text[]";
+
+    internal static string EncodingOf(NpgsqlConnection connection) => connection.PostgresParameters.GetValueOrDefault("server_encoding", "UTF8");
 
     /// <summary>The server's major version.</summary>
     internal static async Task<int> MajorAsync(NpgsqlDataSource source, CancellationToken cancellationToken) =>

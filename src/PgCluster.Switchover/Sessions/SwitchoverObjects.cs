@@ -31,6 +31,30 @@ internal static class SwitchoverObjects
             at timestamptz not null default now());
         """;
 
+    // Whoever could dump the database before: its owner, and roles that can read every row of every table. Members inherit the grant.
+    private const string Share = """
+        with tables as (select c.* from pg_class c join pg_namespace n on n.oid = c.relnamespace
+          where relkind in ('r', 'p') and nspname !~ '^pg_' and nspname not in ('information_schema', 'pgcluster_switchover')),
+        readers as (
+          select r.oid, rolname from pg_roles r where not rolsuper and (r.oid = (select datdba from pg_database where datname = current_database())
+            or (exists (select from tables) and not exists (select from tables t where not has_table_privilege(r.oid, t.oid, 'SELECT')
+              or (relrowsecurity and not rolbypassrls and not pg_has_role(r.oid, relowner, 'USAGE')))))),
+        grantees (list) as (
+          select case when (select bool_and(has_table_privilege('public', oid, 'SELECT') and not relrowsecurity) from tables) then 'public'
+            else string_agg(quote_ident(rolname), ', ') end
+          from readers r where not has_schema_privilege(r.oid, 'pgcluster_switchover', 'USAGE')
+            and not exists (select from readers o where o.oid <> r.oid and pg_has_role(r.oid, o.oid, 'USAGE')))
+        select format('grant usage on schema %1$s to %2$s; grant select on all tables in schema %1$s to %2$s;
+          grant select on all sequences in schema %1$s to %2$s; alter default privileges in schema %1$s grant select on tables to %2$s;
+          alter default privileges in schema %1$s grant select on sequences to %2$s', 'pgcluster_switchover', list)
+        from grantees where list is not null
+        """;
+
+    private const string WorkTables = """
+        select 'drop table ' || string_agg(format('%I.%I', schemaname, tablename), ', ') from pg_tables
+        where schemaname = 'pgcluster_switchover' and tablename not in ('state', 'log')
+        """;
+
     /// <summary>Makes what is missing; what is there stays as it is.</summary>
     /// <param name="connection">An open connection outside a transaction.</param>
     /// <param name="grantTo">Roles of the application, when it is not the owner: they may read the row and use the log.</param>
@@ -50,6 +74,14 @@ internal static class SwitchoverObjects
             ]),
         ],
         cancellationToken);
+
+    /// <summary>Lets those who could dump the database read this schema too, so that their pg_dump still works.</summary>
+    public static Task<bool> ShareAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
+        Sql.ExecuteGeneratedAsync(connection, Share, cancellationToken);
+
+    /// <summary>Drops the tables that the gate and the status do not read.</summary>
+    public static Task DropWorkTablesAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
+        Sql.ExecuteGeneratedAsync(connection, WorkTables, cancellationToken);
 
     /// <summary>Removes everything. Applications with the gate refuse a database without it.</summary>
     public static async Task RemoveAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
@@ -103,6 +135,15 @@ internal sealed record SwitchoverStateRow(SwitchoverPointer Pointer, Guid DbId, 
     internal bool WasLeft => Pointer == SwitchoverPointer.UseNextDb;
 
     internal SwitchoverDefinition? Defined => SwitchoverDefinition.FromJson(Definition);
+
+    /// <summary>True when it counts as left although it takes writes: a rollback has opened it, and has not flipped the other pointer.</summary>
+    internal bool IsOpenedEarly { get; private init; }
+
+    internal SwitchoverStateRow Beside(SwitchoverStateRow other) =>
+        !WasLeft && !other.WasLeft && RunId == other.RunId
+        && Defined is { Rollback: true, Arrived: true } && other.Defined is { Rollback: true, Arrived: false }
+            ? this with { Pointer = SwitchoverPointer.UseNextDb, IsOpenedEarly = true }
+            : this;
 }
 
 /// <summary>Names of the database objects, and what their absence looks like.</summary>

@@ -113,11 +113,6 @@ internal static class SwitchoverSession
         }
     }
 
-    /// <summary>Of several hosts the driver says only that none was suitable, and keeps the causes inside.</summary>
-    internal static string MessageOf(Exception e) => e.InnerException is AggregateException each
-        ? $"none of its hosts answers as a primary: {string.Join("; ", each.InnerExceptions.Select(cause => cause.Message).Distinct())}"
-        : e.Message;
-
     /// <summary>The product's error for one of the driver. Classes 22 and 23 are about what a row holds.</summary>
     internal static PgClusterException Failure(string what, Exception cause) => cause is PostgresException { SqlState: ['2', '2' or '3', ..] } data
         ? new(
@@ -128,6 +123,6 @@ internal static class SwitchoverSession
             cause is PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege } ? Reason.PreflightFailed : Reason.PostgresUnavailable,
             cause is PostgresException server
                 ? Invariant($"{what} failed: {server.SqlState} {server.MessageText}")
-                : $"{what} failed: {MessageOf(cause)}",
+                : $"{what} failed: {DriverError.Describe(cause)}",
             cause);
 }

@@ -127,7 +127,10 @@ public sealed class CopyVerifierTests(SwitchoverServers servers)
     private static async Task<CopyVerification> CompareAsync(SwitchoverOptions options, SwitchoverVerify mode, int jobs)
     {
         await using var databases = SwitchoverServers.Open(options);
-        var tables = (await CatalogReader.ReadAsync(databases.Source, options, Token)).Tables;
+
+        // Only large tables are sampled.
+        SwitchoverTable[] tables =
+            [.. (await CatalogReader.ReadAsync(databases.Source, options, Token)).Tables.Select(t => t with { Bytes = CopyVerifier.SmallTableBytes + 1 })];
         await using var source = await SnapshotGroup.OpenAsync(databases.Source, jobs, Token);
         await using var target = await SnapshotGroup.OpenAsync(databases.Target, jobs, Token);
         return await CopyVerifier.CompareAsync(source.Connections, target.Connections, tables, mode, TimeProvider.System, Token);

@@ -38,6 +38,7 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
             CREATE EXTENSION file_fdw; CREATE SERVER files FOREIGN DATA WRAPPER file_fdw;
               CREATE FOREIGN TABLE f (x text) SERVER files OPTIONS (filename '/dev/null');
             CREATE FUNCTION f() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END'; CREATE EVENT TRIGGER watch ON ddl_command_end EXECUTE FUNCTION f();
+            ALTER EVENT TRIGGER watch ENABLE ALWAYS; CREATE EVENT TRIGGER ordinary ON ddl_command_end EXECUTE FUNCTION f();
             CREATE PUBLICATION theirs;
             CREATE SCHEMA pgcluster_switchover; CREATE TABLE pgcluster_switchover.state (current_state text);
               INSERT INTO pgcluster_switchover.state VALUES ('use_next_db');
@@ -86,7 +87,7 @@ public sealed class FactsReaderTests(SwitchoverServers servers)
                 new HashSet<string> { "SourceState", "Encoding", "TargetEmpty", "PreparedTransactions", "Gate", "Extensions" },
                 checks.Where(c => c.Status == CheckStatus.Failed).Select(c => c.Name).ToHashSet());
             Assert.Superset(
-                new HashSet<string> { "LargeObjects", "MaterializedViews", "ForeignTables", "OidColumns", "SourceEventTriggers", "Publications", "Roles" },
+                new HashSet<string> { "MaterializedViews", "ForeignTables", "OidColumns", "SourceEventTriggers", "Publications", "Roles" },
                 checks.Where(c => c.Status == CheckStatus.Warning).Select(c => c.Name).ToHashSet());
         }
         finally

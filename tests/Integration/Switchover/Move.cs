@@ -1,12 +1,14 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 using Npgsql;
 using PgCluster.Client;
 using PgCluster.Engine.Operations;
 using PgCluster.Tests.Integration.Fixtures;
+using Xunit.Sdk;
 
 namespace PgCluster.Tests.Integration.Switchover;
 
-/// <summary>A database on each, the rows in the first.</summary>
+/// <summary>A database on each server, the rows in the first. A move that has cut over ends with a comparison of both dumps.</summary>
 internal sealed class Move : IAsyncDisposable
 {
     private const string Flows = """
@@ -38,6 +40,11 @@ internal sealed class Move : IAsyncDisposable
 
     public SwitchoverOptions Options { get; set; }
 
+    public SwitchoverLimits Limits { get; set; } = new() { HelloWindow = TimeSpan.FromSeconds(0.4) };
+
+    /// <summary>Matches the lines in which the dumps differ on purpose.</summary>
+    public string? ExpectedInDumps { get; set; }
+
     public string Name => _name;
 
     public string Source => PostgresInstance.ConnectionString(_servers.Source.Port, _name) + Patience;
@@ -67,7 +74,7 @@ internal sealed class Move : IAsyncDisposable
         return move;
     }
 
-    public SwitchoverClient Open() => SwitchoverClient.Open(Options.SourceUri, Options.TargetUri, new SwitchoverLimits { HelloWindow = TimeSpan.FromSeconds(0.4) });
+    public SwitchoverClient Open() => SwitchoverClient.Open(Options.SourceUri, Options.TargetUri, Limits);
 
     /// <summary>The checks of the way there or back.</summary>
     public async Task<Dictionary<string, PreflightCheck>> CheckAsync(bool rollback = false)
@@ -111,6 +118,19 @@ internal sealed class Move : IAsyncDisposable
         }
     }
 
+    public async Task<SwitchoverStatus> StatusAsync()
+    {
+        await using var switchover = Open();
+        return await switchover.GetStatusAsync(TestContext.Current.CancellationToken);
+    }
+
+    /// <summary>Both URIs are this role's from here on.</summary>
+    public void ConnectAs(string role) => Options = Options with
+    {
+        SourceUri = SwitchoverServers.Uri(_servers.Source, _name, role),
+        TargetUri = SwitchoverServers.Uri(_servers.Target, _name, role),
+    };
+
     public async Task DefineAsync()
     {
         await using var switchover = Open();
@@ -133,6 +153,8 @@ internal sealed class Move : IAsyncDisposable
 
     public Task OnTargetAsync(string sql) => TwoDatabases.ExecuteAsync(Target, sql);
 
+    public Task<string> OfSourceAsync(string query) => TwoDatabases.ScalarAsync<string>(Source, $"SELECT ({query})::text");
+
     public Task<string> OfTargetAsync(string query) => TwoDatabases.ScalarAsync<string>(Target, $"SELECT ({query})::text");
 
     /// <summary>Fails when rows or sequences differ.</summary>
@@ -152,8 +174,34 @@ internal sealed class Move : IAsyncDisposable
     /// <summary>What carries changes on either side.</summary>
     public async Task<long> FlowsAsync() => await TwoDatabases.ScalarAsync<long>(Source, Flows) + await TwoDatabases.ScalarAsync<long>(Target, Flows);
 
+    /// <summary>Completes the move, removes its schema from both sides as a user would, and compares what pg_dump prints.</summary>
+    public async Task AssertSameDumpsAsync(bool withRows = true)
+    {
+        await CompleteAsync();
+        await OnSourceAsync("SET session_replication_role = replica; DROP SCHEMA pgcluster_switchover CASCADE");
+        await OnTargetAsync("SET session_replication_role = replica; DROP SCHEMA pgcluster_switchover CASCADE");
+        var newer = await VersionAsync(Source) > await VersionAsync(Target) ? _servers.Source : _servers.Target;
+        var lines = await Dumps.CompareAsync(
+            SwitchoverServers.Uri(_servers.Source, _name), SwitchoverServers.Uri(_servers.Target, _name), newer.Binaries,
+            [withRows ? "--inserts" : "--schema-only", .. Options.Schemas.Select(s => $"--schema=\"{s}\"")]);
+        lines = [.. lines.Where(line => ExpectedInDumps is null || !Regex.IsMatch(line, ExpectedInDumps))];
+        Assert.True(lines.Length == 0, $"The dumps differ:\n{string.Join('\n', lines.Take(40))}");
+
+        static Task<int> VersionAsync(string side) => TwoDatabases.ScalarAsync<int>(side, "SELECT current_setting('server_version_num')::int");
+    }
+
     public async ValueTask DisposeAsync()
     {
+        try
+        {
+            // Tests write to the database in charge after the move, so only the definitions are equal here.
+            await (await WasLeftAsync(Source) || await WasLeftAsync(Target) ? AssertSameDumpsAsync(withRows: false) : Task.CompletedTask);
+        }
+        catch (Exception e) when (e is XunitException or PgClusterException or NpgsqlException)
+        {
+            DumpsMustMatchAttribute.Fail(e.Message);
+        }
+
         foreach ((PostgresInstance server, string database) in new[] { (_servers.Target, Target), (_servers.Source, Source) })
         {
             await TwoDatabases.ExecuteAsync(database, """
@@ -183,6 +231,10 @@ internal sealed class Move : IAsyncDisposable
         }
     }
 
+    private static async Task<bool> WasLeftAsync(string side) =>
+        await TwoDatabases.ScalarAsync<bool>(side, "SELECT to_regclass('pgcluster_switchover.state') IS NOT NULL")
+        && await TwoDatabases.ScalarAsync<bool>(side, "SELECT current_state = 'use_next_db' FROM pgcluster_switchover.state");
+
     private static Task<string> SumsAsync(string connectionString) => TwoDatabases.ScalarAsync<string>(connectionString, """
         SELECT string_agg(format('%s %s', c.oid::regclass, (xpath('//s/text()', query_to_xml(format(
           'SELECT count(*) || '' '' || coalesce(sum(hashtextextended(t::text, 0)), 0) AS s FROM ONLY %s AS t', c.oid::regclass),
@@ -191,8 +243,17 @@ internal sealed class Move : IAsyncDisposable
         WHERE c.relkind = 'r' AND n.nspname NOT IN ('pg_catalog', 'information_schema', 'pgcluster_switchover') AND n.nspname NOT LIKE 'pg_toast%'
         """);
 
-    private static Task<string> SequencesAsync(string connectionString) => TwoDatabases.ScalarAsync<string>(
-        connectionString, "SELECT concat(string_agg(format('%I.%I %s', schemaname, sequencename, last_value), ', ' ORDER BY schemaname, sequencename)) FROM pg_sequences WHERE schemaname <> 'pgcluster_switchover'");
+    /// <summary>In the database that was left, the seal has used up the first value of a sequence that was never called.</summary>
+    private static async Task<string> SequencesAsync(string side)
+    {
+        var unused = await TwoDatabases.ScalarAsync<bool>(side, "SELECT to_regclass('pgcluster_switchover.sealed_sequences') IS NULL")
+            ? "false"
+            : "name::regclass IN (SELECT name::regclass FROM pgcluster_switchover.sealed_sequences WHERE NOT called)";
+        return await TwoDatabases.ScalarAsync<string>(side, $"""
+            SELECT concat(string_agg(concat(name, ' ', CASE WHEN NOT {unused} THEN last_value END), ', ' ORDER BY name))
+            FROM pg_sequences, format('%I.%I', schemaname, sequencename) AS name WHERE schemaname <> 'pgcluster_switchover'
+            """);
+    }
 
     private string Address(PostgresInstance server) => string.Create(CultureInfo.InvariantCulture, $"{PostgresInstance.FirstHost}:{server.Port}/{_name}");
 

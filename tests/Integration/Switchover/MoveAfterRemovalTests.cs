@@ -47,8 +47,7 @@ public sealed class MoveAfterRemovalTests(MoveAfterRemovalTests.Lab lab) : IClas
 
         Assert.True(report.Outcome == OperationOutcome.Succeeded, report.Error);
         Assert.Equal(new Uri(Own).Port, await WriteAsync());
-        await using var move = SwitchoverClient.Open(Own, target);
-        await move.CompleteAsync(Token);
+        await Dumps.CompleteAndCompareShopAsync(Own, target);
     }
 
     [Fact]

@@ -32,17 +32,14 @@ public sealed class MoveInClusterTests(ClusterLab lab) : IClassFixture<ClusterLa
         await FailOverAsync();
         Assert.Equal($"{Second} 1", await WriteAsync());
 
-        await using (var first = await OpenAsync("app", Second))
-        {
-            await first.CompleteAsync(Token);
-        }
-
+        await Dumps.CompleteAndCompareShopAsync(await UriAsync("app"), await UriAsync(Second));
         await MoveAsync(Second, "third");
         await FailOverAsync();
         Assert.Equal("third 2", await WriteAsync());
 
         await MoveAsync(Second, "third", rollback: true);
         Assert.Equal($"{Second} 3", await WriteAsync());
+        await Dumps.CompleteAndCompareShopAsync(await UriAsync(Second), await UriAsync("third"));
     }
 
     private Task<string> WriteAsync() => TwoDatabases.ScalarAsync<string>(

@@ -51,6 +51,7 @@ public sealed class MoveToClusterTests(MoveToClusterTests.One own, MoveToCluster
         await Poll.UntilAsync("clients write on the new primary", async () => await WriteAsync() == $"{second} 2");
         await MoveAsync(options, rollback: true);
         Assert.Equal($"{source.Port} 3", await WriteAsync());
+        await Dumps.CompleteAndCompareShopAsync(options.SourceUri, $"postgresql://{login}@127.0.0.1:{second}/app");
     }
 
     private Task UntilCheckAsync(CheckStatus status) => Poll.UntilAsync(

@@ -62,7 +62,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
         var role = $"CREATE ROLE {move.Name} SUPERUSER LOGIN; " + string.Concat(settings.Select(s => $"ALTER ROLE {move.Name} IN DATABASE {move.Name} SET {s}; "));
         await move.OnSourceAsync(role);
         await move.OnTargetAsync(role);
-        ConnectAs(move, move.Name);
+        move.ConnectAs(move.Name);
 
         // The snapshot of the copy and the session of the lock wait for longer than any of the limits.
         await move.SucceedAsync(before: "copy", meanwhile: () => move.OnSourceAsync("UPDATE t SET day = day + 1; SELECT pg_sleep(1)"));
@@ -83,6 +83,9 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
 
         Assert.Equal(timeout, await DatabasePair.ScalarAsync(databases.Source, "SHOW statement_timeout"));
         await (mode == "session" ? move.SucceedAsync() : Task.CompletedTask);
+
+        // The pooler is gone when the dumps are compared.
+        move.ConnectAs("postgres");
     }
 
     [Fact]
@@ -101,7 +104,8 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
             like: "OWNER shop");
         await move.OnTargetAsync("CREATE EXTENSION hstore");
         move.Options = move.Options with { Schemas = ["public"] };
-        ConnectAs(move, "shop");
+        move.ExpectedInDumps = "DEFAULT PRIVILEGES FOR ROLE postgres";
+        move.ConnectAs("shop");
         move.Options = move.Options with { Engine = SwitchoverEngine.Logical };
         var refusal = (await move.CheckAsync())["LogicalTarget"];
         Assert.Matches("shop is no superuser.*use the changelog engine", refusal.Evidence + refusal.Remedy);
@@ -113,7 +117,7 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
         Assert.Contains("ALTER DEFAULT PRIVILEGES FOR ROLE postgres", report.Steps.Single(s => s.Name == "indexes").Detail, StringComparison.Ordinal);
         Assert.Equal("(t,t,users,shop)", await move.OfTargetAsync("""
             has_schema_privilege('pg_monitor', 'extensions', 'USAGE'), has_table_privilege('pg_monitor', 'u', 'SELECT'), obj_description('u'::regclass),
-            (SELECT defaclrole::regrole FROM pg_default_acl)
+            (SELECT defaclrole::regrole FROM pg_default_acl WHERE defaclnamespace = 'public'::regnamespace)
             """));
     }
 
@@ -258,9 +262,4 @@ public sealed class OrdinaryDatabaseTests(PublishingServers servers)
         await move.SucceedAsync(rollback: true);
         await move.AssertEqualAsync();
     }
-
-    private void ConnectAs(Move move, string role) => move.Options = move.Options with
-    {
-        SourceUri = SwitchoverServers.Uri(servers.Source, move.Name, role), TargetUri = SwitchoverServers.Uri(servers.Target, move.Name, role),
-    };
 }

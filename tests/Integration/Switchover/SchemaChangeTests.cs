@@ -114,6 +114,6 @@ public sealed class SchemaChangeTests(PublishingServers servers)
         await move.OnTargetAsync("DROP TABLE notes");
         await move.SucceedAsync(rollback: true);
         await move.AssertEqualAsync();
-        await move.OnSourceAsync(Notes);
+        await move.OnSourceAsync($"{Notes}; DROP TABLE notes");
     }
 }

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Npgsql;
 using PgCluster.Client;
+using PgCluster.Switchover;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Switchover;
@@ -22,7 +23,8 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
 
     private static readonly string[] _steps =
     [
-        "announce", "lock", "schema", "track", "copy", "indexes", "catchup", "verify", "pause", "fence", "drain", "sequences", "turn", "open", "flip", "done", "back",
+        "announce", "lock", "schema", "track", "copy", "indexes", "guard", "catchup", "verify", "prepare", "pause", "fence", "drain", "sequences", "turn",
+        "open", "flip", "done", "seal", "back",
     ];
 
     // Those in which the other engine has something of its own to lose.
@@ -61,7 +63,7 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
         SwitchoverStatus status = await switchover.GetStatusAsync(Token);
         bool flipped = status.SourcePointer == SwitchoverPointer.UseNextDb;
         Assert.Equal(flipped ? move.TargetAddress : move.SourceAddress, status.InCharge);
-        Assert.True(flipped == step is "done" or "back" || step == "flip", $"flipped: {flipped}");
+        Assert.True(flipped == step is "done" or "seal" or "back" || step == "flip", $"flipped: {flipped}");
         await TwoDatabases.ExecuteAsync(flipped ? move.Target : move.Source, Write);
         if (flipped)
         {
@@ -85,13 +87,36 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
         await move.AssertEqualAsync();
     }
 
-    private static async Task KillAtAsync(Move move, string step)
+    [Theory]
+    [Trait("Run", "all")]
+    [InlineData(SwitchoverEngine.Changelog, "drain")]
+    [InlineData(SwitchoverEngine.Changelog, "flip")]
+    [InlineData(SwitchoverEngine.Logical, "flip")]
+    public async Task A_rollback_whose_client_is_killed_can_be_run_again(SwitchoverEngine engine, string step)
+    {
+        await using var move = await Move.CreateAsync(servers, engine, Schema, Rows);
+        await move.SucceedAsync();
+
+        // The flip reads this catalog. The lock holds it back until the client is dead.
+        await using (var holder = await SwitchoverServers.ConnectAsync(move.Options.TargetUri, "holder"))
+        {
+            await KillAtAsync(move, step, rollback: true, atFence: () => Sql.ExecuteAsync(holder, "BEGIN; LOCK pg_policy", Token));
+        }
+
+        await Poll.UntilAsync("the dead client's sessions are gone", async () => await move.SessionsAsync() == 0);
+        Assert.Equal(move.TargetAddress, (await move.StatusAsync()).InCharge);
+        await move.OnTargetAsync(Write);
+        await move.SucceedAsync(rollback: true);
+        await move.AssertEqualAsync();
+    }
+
+    private static async Task KillAtAsync(Move move, string step, bool rollback = false, Func<Task>? atFence = null)
     {
         // What it cannot clear away any more goes with this.
         var temporary = Directory.CreateTempSubdirectory("pgcluster-it-");
         try
         {
-            await KillAtAsync(move, step, temporary.FullName);
+            await KillAtAsync(move, step, temporary.FullName, rollback, atFence);
         }
         finally
         {
@@ -99,12 +124,13 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
         }
     }
 
-    private static async Task KillAtAsync(Move move, string step, string temporary)
+    private static async Task KillAtAsync(Move move, string step, string temporary, bool rollback, Func<Task>? atFence)
     {
         var start = new ProcessStartInfo(
             TestAgent.Path,
             [
                 "switchover", "start", "--source", move.Options.SourceUri, "--target", move.Options.TargetUri, "--hello-window", "0.4", "--yes", "--json",
+                .. rollback ? ["--rollback"] : Array.Empty<string>(),
             ])
         {
             RedirectStandardError = true,
@@ -117,6 +143,7 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
         while (await client.StandardError.ReadLineAsync(Token) is { } line)
         {
             seen.Add(line);
+            await (line == "step fence Run" ? atFence?.Invoke() ?? Task.CompletedTask : Task.CompletedTask);
             if (line == $"step {step} Run")
             {
                 break;

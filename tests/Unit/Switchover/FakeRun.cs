@@ -35,6 +35,21 @@ internal sealed class FakeRun : ISwitchoverSite, IDataEngine, ISwitchoverPartici
 
     public Task<string> WatchAsync(Func<CancellationToken, Task<string>> run, CancellationToken cancellationToken) => run(cancellationToken);
 
+    public Task<string> WatchLocksAsync(
+        Func<CancellationToken, Task<string>> work, TimeSpan patience, Action<string?> report, CancellationToken cancellationToken) => work(cancellationToken);
+
+    public Task<string> CompareAsync(CancellationToken cancellationToken) => NoteAsync("compare");
+
+    public Task<string> CopyLargeObjectsAsync(CancellationToken cancellationToken) => NoteAsync("objects");
+
+    public Task<string> GuardAsync(CancellationToken cancellationToken) => NoteAsync("guard");
+
+    public Task<string> PrepareStopAsync(CancellationToken cancellationToken) => NoteAsync("quiet");
+
+    public Task<string> UndoPrepareStopAsync(CancellationToken cancellationToken) => NoteAsync("unquiet");
+
+    public Task<string> SealAsync(CancellationToken cancellationToken) => NoteAsync("seal");
+
     public Task<string> BringRolesAsync(CancellationToken cancellationToken) => NoteAsync("roles");
 
     public Task<string> BringSettingsAsync(CancellationToken cancellationToken) => NoteAsync("settings");

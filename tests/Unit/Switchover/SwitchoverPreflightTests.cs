@@ -31,6 +31,7 @@ public sealed class SwitchoverPreflightTests
         ("Versions", CheckStatus.Failed, Source(s => s with { VersionNumber = 110022, Version = "11.22" }), Facts.Options),
         ("Versions", CheckStatus.Failed, Target(s => s with { VersionNumber = 90624, Version = "9.6.24" }), Facts.Options),
         ("Versions", CheckStatus.Warning, Target(s => s with { VersionNumber = 140001, Version = "14.1" }), Facts.Options),
+        ("Versions", CheckStatus.Warning, Target(s => s with { VersionNumber = 990001, Version = "99.1" }), Facts.Options),
         ("SourceWritable", CheckStatus.Failed, Source(s => s with { InRecovery = true }), Facts.Options),
         ("TargetWritable", CheckStatus.Failed, Target(s => s with { ReadOnly = true }), Facts.Options),
         ("SourceState", CheckStatus.Failed, Source(s => s with { State = "use_next_db" }), Facts.Options),
@@ -60,8 +61,6 @@ public sealed class SwitchoverPreflightTests
         ("LogicalSlotLimits", CheckStatus.Warning, Target(s => s with { SlotLimits = ["max_slot_wal_keep_size = 1GB"] }), Logical),
         ("DatabaseSettings", CheckStatus.Warning, Source(s => s with { Settings = [new("timezone", "ALTER DATABASE", "SET timezone = 'UTC'")] }), Facts.Options),
         ("DatabaseSettings", CheckStatus.Warning, Source(s => s with { Settings = [new("timezone of role app on the whole server", "", "SET timezone = 'UTC'")] }), Schema),
-        ("UnknownEncoding", CheckStatus.Warning,
-            Source(s => s with { Encoding = "SQL_ASCII", Catalog = Facts.Catalog(Facts.Table("t", Facts.Column("c") with { Binary = false })) }), Facts.Options),
         ("Locks", CheckStatus.Failed, Source(s => s with { MaxLocks = 0 }), Facts.Options),
         ("Locks", CheckStatus.Warning, Target(s => s with { MaxLocks = 3 }), Facts.Options),
         ("SchemaTool", CheckStatus.Failed, Facts.Good with { DumpMajor = 17 }, Schema),
@@ -94,7 +93,21 @@ public sealed class SwitchoverPreflightTests
         ("Schema", CheckStatus.Warning, Target(s => s with { Catalog = Facts.Catalog(Facts.Table("t", Facts.Column("extra"))) }), Facts.Options),
         ("TargetEmpty", CheckStatus.Failed, Target(s => s with { NotEmpty = ["public.t"] }), Facts.Options),
         ("TargetEmpty", CheckStatus.Warning, Target(s => s with { NotEmpty = ["public.t"] }), Facts.Options with { TruncateTarget = true }),
-        ("LargeObjects", CheckStatus.Warning, Source(s => s with { LargeObjects = 3 }), Facts.Options),
+        ("LargeObjects", CheckStatus.Failed, Source(s => s with { LargeObjects = 3, Superuser = false }), Facts.Options),
+        ("LargeObjects", CheckStatus.Failed, Source(s => s with { LargeObjects = 3 }), Facts.Options with { Schemas = ["public"] }),
+        ("LargeObjects", CheckStatus.Warning, Source(s => s with { LargeObjects = 3, Superuser = false }), Accepting(SwitchoverRisk.LargeObjects)),
+        ("Subscriptions", CheckStatus.Warning, Source(s => s with { Subscriptions = ["feed"] }), Facts.Options),
+        ("Subscriptions", CheckStatus.Failed, Source(s => s with { ForeignSubscriptions = ["feed"] }), Accepting(SwitchoverRisk.LargeObjects)),
+        ("Subscriptions", CheckStatus.Warning, Source(s => s with { ForeignSubscriptions = ["feed"] }), Accepting(SwitchoverRisk.Subscriptions)),
+        ("AllTablePublications", CheckStatus.Warning, Source(s => s with { AllTablePublications = ["all"] }), Facts.Options),
+        ("AllTablePublications", CheckStatus.Failed, Target(s => s with { AllTablePublications = ["all"], HasSubscribers = true }), Facts.Options),
+        ("AllTablePublications", CheckStatus.Warning, Source(s => s with { AllTablePublications = ["all"], HasSubscribers = true }),
+            Accepting(SwitchoverRisk.AllTablePublications)),
+        ("ExcludedTables", CheckStatus.Failed, Source(s => s with { UnmatchedExclusions = ["audit"], Excluded = ["public.log"] }), Facts.Options),
+        ("ExcludedTables", CheckStatus.Warning, Source(s => s with { Excluded = ["public.log"] }), Facts.Options),
+        ("TargetRowSecurity", CheckStatus.Failed, Source(s => s with { ForcedRowSecurity = ["public.t"] }), Facts.Options),
+        ("Vacuum", CheckStatus.Warning, Source(s => s with { WraparoundVacuums = ["public.t"] }), Facts.Options),
+        ("Locks", CheckStatus.Warning, Target(s => s with { MaxLocks = 6, VersionNumber = 190000 }), Facts.Options),
         ("MaterializedViews", CheckStatus.Warning, Source(s => s with { MaterializedViews = ["public.m"] }), Facts.Options),
         ("ForeignTables", CheckStatus.Warning, Source(s => s with { ForeignTables = ["public.f"] }), Facts.Options),
         ("OidColumns", CheckStatus.Warning, Source(s => s with { OidColumns = ["public.t.c (regclass)"] }), Facts.Options),
@@ -223,6 +236,16 @@ public sealed class SwitchoverPreflightTests
         Assert.False(assessment.Ready);
         Assert.Contains("-Rollback", assessment.Checks.Single(c => c.Name == "SourceState").Remedy, StringComparison.Ordinal);
     }
+
+    [Fact]
+    public void From_PostgreSQL_19_on_wal_level_replica_allows_logical_replication()
+    {
+        var facts = Target(s => s with { VersionNumber = 190000, WalLevel = "replica" });
+
+        Assert.Equal(SwitchoverEngine.Logical, SwitchoverPreflight.Assess(facts, Facts.Options).Engine);
+    }
+
+    private static SwitchoverOptions Accepting(SwitchoverRisk risk) => Facts.Options with { Accept = [risk] };
 
     private static SwitchoverFacts Source(Func<DatabaseFacts, DatabaseFacts> change) => Facts.Good with { Source = change(Facts.Good.Source) };
 

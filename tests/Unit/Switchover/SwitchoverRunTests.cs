@@ -19,7 +19,8 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
 
         Assert.Equal(OperationOutcome.Succeeded, result.Outcome);
         Assert.Equal(
-            "begin lock prepare release schema settings track copy indexes analyze catchup verify catchup pause prepare stop fence drain sequences turn open flip switch release finish back unlock",
+            "begin lock prepare release schema settings track copy indexes analyze compare objects guard catchup verify quiet catchup "
+                + "pause prepare stop fence drain objects sequences turn open flip switch release finish seal back unlock",
             string.Join(' ', _fake.Calls));
     }
 
@@ -31,7 +32,9 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
         OperationReport result = await RunAsync(plan);
 
         Assert.Equal(OperationOutcome.Succeeded, result.Outcome);
-        Assert.Equal("begin lock catchup pause fence drain sequences turn open flip finish back unlock", string.Join(' ', _fake.Calls));
+        Assert.Equal(
+            "begin lock objects guard catchup quiet catchup pause fence drain objects sequences turn open flip finish seal back unlock",
+            string.Join(' ', _fake.Calls));
     }
 
     [Fact]
@@ -43,8 +46,8 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     }
 
     [Theory]
-    [InlineData("drain", "unfence release cancel")]
-    [InlineData("open", "close turnback unfence release cancel")]
+    [InlineData("drain", "unfence release cancel unquiet")]
+    [InlineData("open", "close unfence release cancel close turnback unquiet")]
     [InlineData("copy", "cancel")]
     [InlineData("prepare", "release cancel")]
     public async Task A_step_that_fails_before_the_flip_is_taken_back_to_the_source(string call, string undone)
@@ -77,7 +80,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
 
         OperationReport result = await RunAsync(Plan(_options));
 
-        Assert.Equal(OperationOutcome.NeedsOperator, result.Outcome);
+        Assert.Equal((OperationOutcome.NeedsOperator, null), (result.Outcome, result.NewPrimary));
         Assert.Equal("flip unlock", string.Join(' ', _fake.Calls.SkipWhile(c => c != "flip")));
     }
 

@@ -1,0 +1,13 @@
+namespace PgCluster;
+
+/// <summary>An object that is not the same in two databases.</summary>
+/// <param name="Kind">Such as view, index, privileges of table, or content of table.</param>
+/// <param name="Name">The object's name with its schema.</param>
+/// <param name="Source">Its definition in the source; null when it is missing there.</param>
+/// <param name="Target">Its definition in the target; null when it is missing there.</param>
+public sealed record DatabaseDifference(string Kind, string Name, string? Source, string? Target)
+{
+    /// <summary>The object and how it differs, without the definitions.</summary>
+    public override string ToString() =>
+        $"{Kind} {Name}: {(Source is null ? "only on the target" : Target is null ? "missing on the target" : "different on the target")}";
+}

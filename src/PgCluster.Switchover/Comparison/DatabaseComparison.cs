@@ -1,0 +1,81 @@
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>Compares two databases, and leaves both as they are.</summary>
+internal sealed class DatabaseComparison(SwitchoverDatabases databases, SwitchoverOptions options)
+{
+    private const int Listed = 8;
+
+    /// <summary>The first few differences in one line.</summary>
+    internal static string List(IReadOnlyList<DatabaseDifference> differences) =>
+        string.Join("; ", differences.Take(Listed)) + (differences.Count > Listed ? Invariant($"; and {differences.Count - Listed} more") : "");
+
+    /// <summary>Every definition that differs.</summary>
+    internal Task<List<DatabaseDifference>> DefinitionsAsync(CancellationToken cancellationToken) => SwitchoverSession.GuardAsync(
+        "Comparing the definitions",
+        () => TableLocks.RepeatAsync(() => Sql.OnAsync(databases.Target, async target =>
+        {
+            var newOwner = options.NoOwner ? await Sql.ScalarAsync<string>(target, "SELECT current_user::text", cancellationToken).ConfigureAwait(false) : "";
+            var sides = await Task.WhenAll(Sql.OnAsync(databases.Source, ReadAsync, cancellationToken), ReadAsync(target)).ConfigureAwait(false);
+            await Sql.ExecuteAsync(target, "ROLLBACK; BEGIN; SET LOCAL search_path = pg_catalog", cancellationToken).ConfigureAwait(false);
+            List<DatabaseDifference> found = [];
+            foreach (var pair in DefinitionRules.Differing(sides[0], sides[1]))
+            {
+                if (!pair.DiffersInCodeOnly || !await Reprinter.AreEqualAsync(target, pair, cancellationToken).ConfigureAwait(false))
+                {
+                    found.Add(new(pair.Either.Kind, pair.Either.Name, pair.Source?.Text, pair.Target?.Text));
+                }
+            }
+
+            return found;
+
+            async Task<List<Definition>> ReadAsync(NpgsqlConnection side)
+            {
+                await SwitchoverSession.BeginReadAsync(side, snapshot: null, readOnly: true, cancellationToken).ConfigureAwait(false);
+                return await DefinitionReader.ReadAsync(side, options, newOwner, cancellationToken).ConfigureAwait(false);
+            }
+        }, cancellationToken)));
+
+    /// <summary>The step of a move. Returns what its report says.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.VerificationFailed"/>: definitions differ, and that was not accepted.</exception>
+    internal async Task<string> RequireEqualAsync(CancellationToken cancellationToken)
+    {
+        var differences = await DefinitionsAsync(cancellationToken).ConfigureAwait(false);
+        var check = Judge(differences);
+        return check.Status == CheckStatus.Failed
+            ? throw new PgClusterException(Reason.VerificationFailed, $"{check.Evidence} -- {check.Remedy}")
+            : check.Evidence;
+    }
+
+    internal PreflightCheck Judge(List<DatabaseDifference> differences)
+    {
+        const string Name = nameof(SwitchoverRisk.Definitions);
+        const string Details = "Compare-PgDatabase shows both definitions";
+        var stopping = differences.FindAll(DefinitionRules.Stops);
+        return stopping.Count > 0 && !options.Accept.Contains(SwitchoverRisk.Definitions)
+            ? new(Name, CheckStatus.Failed, $"the definitions differ: {List(stopping)}",
+                $"{Details}; correct the target, or use -Accept {Name}", Reason.VerificationFailed)
+            : differences.Count > 0
+                ? new(Name, CheckStatus.Warning, $"these differences do not stop the move: {List([.. stopping.Union(differences)])}", Details)
+                : new(Name, CheckStatus.Passed, "the definitions are the same on both sides");
+    }
+
+    /// <summary>The tables whose rows differ, among those that have the source's columns on both sides. Each side is read in one snapshot.</summary>
+    internal Task<List<DatabaseDifference>> RowsAsync(TimeProvider time, CancellationToken cancellationToken) =>
+        SwitchoverSession.GuardAsync("Comparing the rows", async () =>
+        {
+            var ours = await CatalogReader.ReadAsync(databases.Source, options, cancellationToken).ConfigureAwait(false);
+            var theirs = (await CatalogReader.ReadAsync(databases.Target, options, cancellationToken).ConfigureAwait(false)).Tables.ToDictionary(t => t.Name);
+            var tables = ours.Tables
+                .Where(t => theirs.TryGetValue(t.Name, out var other) && !t.Columns.ExceptBy(other.Columns.Select(c => c.Name), c => c.Name).Any());
+            var source = await SnapshotGroup.OpenAsync(databases.Source, options.Jobs, cancellationToken).ConfigureAwait(false);
+            await using var sourceGuard = source.ConfigureAwait(false);
+            var target = await SnapshotGroup.OpenAsync(databases.Target, options.Jobs, cancellationToken).ConfigureAwait(false);
+            await using var targetGuard = target.ConfigureAwait(false);
+            var found = await CopyVerifier.CompareAsync(source.Connections, target.Connections, [.. tables], options.Verify, time, cancellationToken)
+                .ConfigureAwait(false);
+            return found.Differences.DistinctBy(d => d.Table)
+                .Select(d => new DatabaseDifference("content of table", $"{d.Table}", $"{d.What} {d.Source}", $"{d.What} {d.Target}")).ToList();
+        });
+}

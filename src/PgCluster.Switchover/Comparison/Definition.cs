@@ -1,0 +1,53 @@
+namespace PgCluster.Switchover;
+
+/// <summary>An object of a database, as its server prints it.</summary>
+/// <param name="Kind">Such as "view" or "privileges of table".</param>
+/// <param name="Name">With its schema.</param>
+/// <param name="Parent">Kind and name of the object that it belongs to; empty for none.</param>
+/// <param name="Attributes">What every server prints alike.</param>
+/// <param name="Code">Expressions, a query or a statement, whose text depends on the server's version and on how it was entered.</param>
+/// <param name="Scope">What <see cref="Reprinter"/> needs to parse the code: the FROM clause, a rule's table, or a function's schema.</param>
+internal sealed record Definition(string Kind, string Name, string Parent, string Attributes, string Code, string Scope)
+{
+    public string Key => $"{Kind} {Name}";
+
+    public string Text => $"{Attributes} {Code}".Trim();
+}
+
+/// <summary>The same object in both databases; null where it is missing.</summary>
+internal sealed record DefinitionPair(Definition? Source, Definition? Target)
+{
+    public Definition Either => (Source ?? Target)!;
+
+    /// <summary>True when the two may be equal although their texts are not.</summary>
+    public bool DiffersInCodeOnly => Source is { Code.Length: > 0 } && Target is { Code.Length: > 0 } && Source.Attributes == Target.Attributes;
+}
+
+/// <summary>Pairs the definitions of two databases, and decides which differences stop a move. Pure.</summary>
+internal static class DefinitionRules
+{
+    /// <summary>The pairs whose texts differ. What belongs to a missing object is not listed beside it.</summary>
+    public static List<DefinitionPair> Differing(IEnumerable<Definition> source, IEnumerable<Definition> target)
+    {
+        var (ours, theirs) = (ByKey(source), ByKey(target));
+        return
+        [
+            .. ours.Keys.Union(theirs.Keys).Order(StringComparer.Ordinal)
+                .Select(key => new DefinitionPair(ours.GetValueOrDefault(key), theirs.GetValueOrDefault(key)))
+                .Where(p => p.Source?.Text != p.Target?.Text && ours.ContainsKey(p.Either.Parent) == theirs.ContainsKey(p.Either.Parent)),
+        ];
+
+        static Dictionary<string, Definition> ByKey(IEnumerable<Definition> all) => all.DistinctBy(d => d.Key).ToDictionary(d => d.Key);
+    }
+
+    /// <summary>
+    /// A difference stops a move unless it is an addition that changes no moved table, or concerns something that the target had before: its
+    /// schemas and extensions, and default privileges, which only members of each role can set.
+    /// </summary>
+    public static bool Stops(DatabaseDifference difference) => difference switch
+    {
+        { Kind: "default privileges" or "owner of schema" or "extension" } or { Kind: "privileges of schema", Name: "public" } => false,
+        { Source: null } => difference.Kind is "trigger" or "rule" or "policy" or "privileges of column",
+        _ => true,
+    };
+}

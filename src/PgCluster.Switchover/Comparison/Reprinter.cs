@@ -1,0 +1,56 @@
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>
+/// Decides whether two texts define the same thing. Major versions print code differently, and one server prints some expressions
+/// differently once it has read its own output. So one server parses both texts into temporary objects and prints them again.
+/// </summary>
+internal static class Reprinter
+{
+    private const string Name = "pgcluster_reprint";
+    private const string Temporary = $"pg_temp.{Name}";
+
+    /// <summary>False also when a text cannot be parsed.</summary>
+    /// <param name="connection">In a transaction that may write. Nothing remains of the call.</param>
+    internal static async Task<bool> AreEqualAsync(NpgsqlConnection connection, DefinitionPair pair, CancellationToken cancellationToken) =>
+        await ReprintAsync(connection, pair.Source!, cancellationToken).ConfigureAwait(false) is { } source
+        && source == await ReprintAsync(connection, pair.Target!, cancellationToken).ConfigureAwait(false);
+
+    private static async Task<string?> ReprintAsync(NpgsqlConnection connection, Definition definition, CancellationToken cancellationToken)
+    {
+        var (before, text, print) = Recipe(definition);
+        try
+        {
+            // The first pass may still change the text, the second gives its final form.
+            for (var pass = 0; pass < 2; pass++)
+            {
+                // EXECUTE keeps the driver from splitting the text at its semicolons.
+                var create = TableName.Literal($"BEGIN EXECUTE {TableName.Literal(before + text)}; END");
+                var sql = $"SAVEPOINT reprint; SET LOCAL check_function_bodies = off; DO {create}; {print}; ROLLBACK TO reprint; RELEASE reprint";
+                text = await Sql.ScalarAsync<string>(connection, sql, cancellationToken).ConfigureAwait(false);
+            }
+
+            return text;
+        }
+        catch (PostgresException e) when (e.InvariantSeverity == "ERROR" && e.SqlState != PostgresErrorCodes.QueryCanceled && !TableLocks.IsBlocked(e))
+        {
+            await Sql.ExecuteAsync(connection, "ROLLBACK TO reprint; RELEASE reprint", cancellationToken).ConfigureAwait(false);
+            return null;
+        }
+    }
+
+    /// <summary>What precedes the text in the statement that creates the temporary object, the text, and the query that prints it.</summary>
+    private static (string Before, string Text, string Print) Recipe(Definition definition) => definition.Kind switch
+    {
+        "function" => ("", ReplaceFirst(definition.Code, $" {definition.Scope}.", " pg_temp."),
+            "SELECT pg_get_functiondef(oid) FROM pg_proc WHERE pronamespace = pg_my_temp_schema()"),
+        "rule" => ($"CREATE TABLE {Temporary} (LIKE {definition.Scope}); ", ReplaceFirst(definition.Code, $" TO {definition.Scope}", $" TO {Name}"),
+            $"SELECT pg_get_ruledef(oid) FROM pg_rewrite WHERE ev_class = '{Temporary}'::regclass"),
+        _ => ($"CREATE VIEW {Temporary} AS ",
+            definition.Scope.Length == 0 ? definition.Code : $"SELECT concat({definition.Code}) FROM {definition.Scope}",
+            $"SELECT pg_get_viewdef('{Temporary}'::regclass)"),
+    };
+
+    private static string ReplaceFirst(string text, string old, string replacement) => string.Join(replacement, text.Split(old, 2));
+}

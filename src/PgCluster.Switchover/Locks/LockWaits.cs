@@ -1,0 +1,105 @@
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>Finds out which sessions the sessions of a move wait for, on both databases, and ends a wait that lasts too long.</summary>
+internal sealed class LockWaits(SwitchoverDatabases databases, TimeProvider time)
+{
+    // The text has no durations, so that it stays the same for as long as the wait does. Process id 0 is a prepared transaction.
+    private const string Waits = """
+        SELECT coalesce(
+            (SELECT 'a lock on ' || n.nspname || '.' || c.relname
+              FROM pg_locks l JOIN pg_class c ON c.oid = l.relation JOIN pg_namespace n ON n.oid = c.relnamespace
+              WHERE l.pid = w.pid AND NOT l.granted LIMIT 1),
+            CASE w.wait_event WHEN 'advisory' THEN 'an advisory lock' ELSE 'the end of a transaction' END),
+          CASE WHEN blocker = 0 THEN 'a prepared transaction' ELSE 'backend ' || blocker || ' (' || concat_ws(', ',
+            CASE WHEN b.query LIKE 'autovacuum:%' THEN b.query END, 'role ' || b.usename, nullif(b.application_name, ''),
+            to_char(b.xact_start AT TIME ZONE 'UTC', '"in a transaction since" HH24:MI:SS "UTC"')) || ')' END
+        FROM pg_stat_activity w CROSS JOIN unnest(CASE WHEN w.wait_event_type = 'Lock' THEN pg_blocking_pids(w.pid) END) AS blocker
+          LEFT JOIN pg_stat_activity b ON b.pid = blocker
+        WHERE w.datname = current_database() AND b.application_name IS DISTINCT FROM current_setting('application_name')
+          AND (w.application_name IN (current_setting('application_name'), 'pgcluster-schema')
+            OR w.pid IN (SELECT pid FROM pg_stat_subscription WHERE subname LIKE 'pgcluster\_%'))
+        ORDER BY 1, b.xact_start LIMIT 3
+        """;
+
+    // Shorter than one attempt of TableLocks.
+    private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(170);
+
+    // The pause between two attempts at a lock does not end the wait.
+    private static readonly TimeSpan Gap = TimeSpan.FromSeconds(2);
+
+    /// <summary>Runs <paramref name="work"/> and watches its sessions.</summary>
+    /// <param name="patience">How long the same wait may last.</param>
+    /// <param name="report">Gets each new wait as "waiting for …", and null when it has ended.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.BlockedBySessions"/>: a wait has lasted longer, and for whom.</exception>
+    internal async Task<T> WatchAsync<T>(
+        Func<CancellationToken, Task<T>> work, TimeSpan patience, Action<string?>? report, CancellationToken cancellationToken)
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        try
+        {
+            var running = work(stop.Token);
+            var watching = UntilExceededAsync(patience, report, stop.Token);
+
+            // A poll of a server that hangs is not awaited: writers may be waiting for this step.
+            if (await Task.WhenAny(running, watching).ConfigureAwait(false) != watching || !watching.IsCompletedSuccessfully)
+            {
+                return await running.ConfigureAwait(false);
+            }
+
+            await stop.CancelAsync().ConfigureAwait(false);
+            await ((Task)running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return running.IsCompletedSuccessfully ? await running.ConfigureAwait(false) : throw new PgClusterException(
+                Reason.BlockedBySessions,
+                Invariant($"gave up after {patience.TotalSeconds:0.###} s of {await watching.ConfigureAwait(false)}")
+                    + " -- try again when that session has ended");
+        }
+        finally
+        {
+            await stop.CancelAsync().ConfigureAwait(false);
+        }
+    }
+
+    private static async Task<string?> PollAsync(NpgsqlDataSource database, LibpqUri uri, CancellationToken cancellationToken)
+    {
+        try
+        {
+            // Not cancelled: a cancel request would cost the server a new process at the end of every short step.
+            var waits = await Sql.QueryAsync(database, Waits, row => (What: row.GetString(0), Who: row.GetString(1)), CancellationToken.None)
+                .WaitAsync(cancellationToken).ConfigureAwait(false);
+            return waits.Count == 0
+                ? null
+                : $"waiting for {waits[0].What} in {uri}, blocked by {string.Join(" and ", waits.Select(w => w.Who).Distinct())}";
+        }
+        catch (Exception e) when (e is NpgsqlException or TimeoutException or ObjectDisposedException)
+        {
+            // The work itself reports a server that is gone.
+            return null;
+        }
+    }
+
+    private async Task<string> UntilExceededAsync(TimeSpan patience, Action<string?>? report, CancellationToken cancellationToken)
+    {
+        (string Text, long First, long Last)? wait = null;
+        while (true)
+        {
+            await Task.Delay(Interval, time, cancellationToken).ConfigureAwait(false);
+            var found = await PollAsync(databases.Source, databases.SourceUri, cancellationToken).ConfigureAwait(false)
+                ?? await PollAsync(databases.Target, databases.TargetUri, cancellationToken).ConfigureAwait(false);
+            var (before, now) = (wait?.Text, time.GetTimestamp());
+            wait = found is not null ? (found, found == before ? wait!.Value.First : now, now)
+                : wait is { } last && time.GetElapsedTime(last.Last) < Gap ? wait
+                : null;
+            if (wait?.Text != before)
+            {
+                report?.Invoke(wait?.Text);
+            }
+
+            if (wait is { } current && time.GetElapsedTime(current.First, current.Last) >= patience)
+            {
+                return current.Text;
+            }
+        }
+    }
+}

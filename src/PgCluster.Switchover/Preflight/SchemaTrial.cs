@@ -1,0 +1,76 @@
+using System.Text.RegularExpressions;
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>The check that needs the schema on the target: a trial restore where the run brings it, a comparison where it is there.</summary>
+internal static partial class SchemaTrial
+{
+    private const string Name = "SchemaRestore";
+
+    private static readonly TimeSpan Budget = TimeSpan.FromSeconds(60);
+
+    internal static async Task<PreflightCheck> RunAsync(
+        SwitchoverDatabases databases, SwitchoverOptions options, TimeProvider time, CancellationToken cancellationToken)
+    {
+        var name = options.CopySchema ? Name : nameof(SwitchoverRisk.Definitions);
+        using var limit = new TimeLimit(Budget, time, cancellationToken);
+        try
+        {
+            if (!options.CopySchema)
+            {
+                // The run fills materialized views before it compares.
+                var comparison = new DatabaseComparison(databases, options);
+                var differences = await comparison.DefinitionsAsync(limit.Token).ConfigureAwait(false);
+                return comparison.Judge(differences.FindAll(d => d.Target?.StartsWith("WITH NO DATA", StringComparison.Ordinal) != true));
+            }
+
+            using var schema = new SchemaTransfer(databases, options, null, time);
+            return Judge(await SwitchoverSession.GuardAsync("Trying the schema", () => schema.TryAsync(limit.Token)).ConfigureAwait(false), options);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return Untried(name, Invariant($"it took more than {Budget.TotalSeconds} s"));
+        }
+        catch (PgClusterException e)
+        {
+            return e.Reason == Reason.MissingProgram
+                ? Untried(name, e.Message)
+                : new(name, CheckStatus.Failed, e.Message, "correct that, and run the check again");
+        }
+    }
+
+    /// <param name="said">The standard error of psql; null when it succeeded.</param>
+    internal static PreflightCheck Judge(string? said, SwitchoverOptions options)
+    {
+        if (said is null)
+        {
+            return new(Name, CheckStatus.Passed, "the target accepted the schema in a transaction that was rolled back");
+        }
+
+        // Only the first line of the statement: the options of a user mapping follow on the next.
+        var (error, statement) = (Error().Matches(said).LastOrDefault(), Statement().Match(said));
+        var evidence = error is null ? said.Trim() : error.Groups["text"].Value + (statement.Success ? $" ({statement.Groups[1].Value.Trim()})" : "");
+        return error?.Groups["state"].Value switch
+        {
+            PostgresErrorCodes.OutOfMemory => Untried(Name, "the target has no room for the locks of the whole schema in one transaction"),
+            PostgresErrorCodes.InsufficientPrivilege when !options.NoOwner =>
+                Refused("use -NoOwner to give all objects to the target's role, or grant that role what it lacks"),
+            PostgresErrorCodes.UndefinedFunction or PostgresErrorCodes.UndefinedTable or PostgresErrorCodes.UndefinedObject =>
+                Refused("create that object on the target if it is not moved; otherwise break its dependency cycle, which pg_dump cannot order"),
+            _ => Refused("correct that on either side, or bring the schema over yourself and leave -CopySchema out"),
+        };
+
+        PreflightCheck Refused(string remedy) => new(Name, CheckStatus.Failed, $"the target refuses the schema: {evidence}", remedy);
+    }
+
+    private static PreflightCheck Untried(string name, string why) =>
+        new(name, CheckStatus.Warning, $"the schema could not be tried: {why}", "the run finds the same errors, but later");
+
+    // The words for the severity may be translated.
+    [GeneratedRegex(@"^psql:.*?:\d+: \w+: +(?<state>(?!00|01)[0-9A-Z]{5}): (?<text>.*)$", RegexOptions.Multiline)]
+    private static partial Regex Error();
+
+    [GeneratedRegex(@"STATEMENT: +(.{1,160})")]
+    private static partial Regex Statement();
+}

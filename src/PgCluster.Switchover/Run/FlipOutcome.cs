@@ -1,0 +1,49 @@
+using Npgsql;
+
+namespace PgCluster.Switchover;
+
+/// <summary>Settles whether the commit of a cutover took place when its answer was lost.</summary>
+internal static class FlipOutcome
+{
+    // The cutover's transaction has locked the row. A plain read would miss a commit that is in flight or waits for a standby.
+    private const string AfterThatTransaction =
+        "BEGIN; SELECT current_state = 'use_next_db' AND run_id IS NOT DISTINCT FROM @run FROM pgcluster_switchover.state FOR SHARE; ROLLBACK";
+
+    private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan BetweenTries = TimeSpan.FromMilliseconds(200);
+
+    /// <summary>Returns when the pointer was flipped.</summary>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.PlanStale"/>: it was not, and never will be; <see cref="Reason.NeedsOperator"/>: the source does not say.
+    /// </exception>
+    internal static async Task RequireFlippedAsync(NpgsqlDataSource source, Guid runId, Exception cause, TimeProvider time)
+    {
+        using var limit = new TimeLimit(Budget, time, CancellationToken.None);
+        while (!limit.IsOver)
+        {
+            try
+            {
+                var answer = await Sql.QueryAsync(source, AfterThatTransaction, row => row.GetBoolean(0), limit.Token, ("run", runId)).ConfigureAwait(false);
+                if (answer is [true])
+                {
+                    return;
+                }
+
+                throw NotFlipped(cause);
+            }
+            catch (Exception e) when (e is NpgsqlException or TimeoutException or OperationCanceledException)
+            {
+                await Task.Delay(BetweenTries, time, limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+
+        throw new PgClusterException(
+            Reason.NeedsOperator,
+            Invariant($"it is not known whether the cutover was committed: {DriverError.Describe(cause)}, and the source did not say within {Budget.TotalSeconds} s")
+                + " -- Get-PgSwitchover shows the database in charge as soon as the source answers",
+            cause);
+    }
+
+    internal static PgClusterException NotFlipped(Exception cause) =>
+        new(Reason.PlanStale, $"the pointer was not flipped: {DriverError.Describe(cause)}", cause);
+}
