@@ -100,7 +100,7 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
             foreach (var queue in parts.GroupBy(p => p.Table.FillOrder).OrderBy(g => g.Key).Select(g => new ConcurrentQueue<CopyPart>(g)))
             {
                 await Task.WhenAll(Enumerable.Range(0, Math.Min(Math.Clamp(request.Jobs, 1, 64), queue.Count)).Select(_ => WorkAsync(
-                    queue, failures, snapshot, request.Run, part => part.Count == 1 && !referenced.Contains(part.Table.Name), meter, stop))).ConfigureAwait(false);
+                    queue, failures, snapshot, request.Run, MayTruncate, meter, stop))).ConfigureAwait(false);
             }
         }
         finally
@@ -121,6 +121,9 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
         var end = meter.Read();
         progress.Report(end);
         return end;
+
+        // Two tables whose checks read each other would deadlock over the lock that TRUNCATE takes.
+        bool MayTruncate(CopyPart part) => part.Count == 1 && !part.Table.HasMutableCheck && !referenced.Contains(part.Table.Name);
     }
 
     /// <summary>Empties what has to be, forgets what does not hold any more, and says which tables are missing and whether they were emptied.</summary>

@@ -26,7 +26,10 @@ internal static class CatalogReader
         AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_type'::regclass AND d.objid = t.oid AND d.deptype = 'e')
         """;
 
+    // A check without a table is a domain's, and may be inside any type that is not built in.
     private const string Tables = $"""
+        WITH mutable AS (SELECT o.conrelid FROM pg_constraint o JOIN pg_depend d ON d.classid = o.tableoid AND d.objid = o.oid
+          JOIN pg_proc p ON d.refclassid = p.tableoid AND d.refobjid = p.oid WHERE o.contype = 'c' AND p.provolatile <> 'i')
         SELECT c.oid, n.nspname, c.relname, c.relreplident::text, c.relpersistence = 'u', c.relispartition, c.reltuples::bigint,
           pg_table_size(c.oid), pg_relation_size(c.oid) / current_setting('block_size')::bigint,
           coalesce((SELECT array_agg(a.attname::text ORDER BY k.place)
@@ -41,8 +44,8 @@ internal static class CatalogReader
               AND CASE WHEN c.relreplident = 'i' THEN i.indisreplident ELSE i.indisprimary END
             ORDER BY k.place),
           (SELECT x.extcondition[array_position(x.extconfig, c.oid)] FROM pg_extension x WHERE c.oid = ANY (x.extconfig) LIMIT 1),
-          c.oid IN (SELECT o.conrelid FROM pg_constraint o JOIN pg_depend d ON d.classid = o.tableoid AND d.objid = o.oid
-            JOIN pg_proc p ON d.refclassid = p.tableoid AND d.refobjid = p.oid WHERE o.contype = 'c' AND p.provolatile <> 'i'),
+          c.oid IN (SELECT conrelid FROM mutable)
+            OR (EXISTS (SELECT FROM mutable WHERE conrelid = 0) AND c.oid IN (SELECT attrelid FROM pg_attribute WHERE atttypid >= 16384)),
           c.oid IN (SELECT indrelid FROM pg_index WHERE indisprimary AND NOT indimmediate)
         FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
         WHERE c.relkind = 'r' AND c.relpersistence <> 't' AND {Wanted}

@@ -64,7 +64,7 @@ internal sealed record SwitchoverTable
     /// <summary>True when CREATE EXTENSION makes it, and may fill it.</summary>
     public bool OfExtension => UsersRows is not null;
 
-    /// <summary>True when a check of it calls a function that may read other tables.</summary>
+    /// <summary>True when a check of it, or of a domain that it may use, calls a function that may read other tables.</summary>
     public bool HasMutableCheck { get; init; }
 
     /// <summary>True when its primary key is deferrable, and so does not identify a row at every moment.</summary>
