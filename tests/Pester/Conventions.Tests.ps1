@@ -39,7 +39,7 @@ Describe 'Every cmdlet' {
     }
 
     It 'whose verb changes something has -WhatIf' {
-        $harmless = 'Get', 'Test', 'Wait', 'Watch', 'Show', 'Measure', 'Connect', 'Disconnect', 'Select'
+        $harmless = 'Compare', 'Get', 'Test', 'Wait', 'Watch', 'Show', 'Measure', 'Connect', 'Disconnect', 'Select'
         $cmdlets | Where-Object { $_.Verb -notin $harmless -and -not $_.Parameters.ContainsKey('WhatIf') } | Should -BeNullOrEmpty
     }
 

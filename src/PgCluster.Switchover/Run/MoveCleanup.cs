@@ -27,6 +27,9 @@ internal sealed class MoveCleanup(Direction way, SwitchoverLimits limits, TimePr
             await ApplicationSubscriptions.EnableAsync(inCharge, token).ConfigureAwait(false);
             await RefusalTriggers.RemoveAsync(inCharge, time, token).ConfigureAwait(false);
             await SwitchoverObjects.DropWorkTablesAsync(inCharge, token).ConfigureAwait(false);
+
+            // For a move that an earlier version has made.
+            await SwitchoverObjects.ShareAsync(inCharge, token).ConfigureAwait(false);
         }, token).ConfigureAwait(false);
         await Sql.OnAsync(Databases.Source, async old =>
         {

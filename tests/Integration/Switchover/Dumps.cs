@@ -23,11 +23,10 @@ internal static class Dumps
         var dumps = await Task.WhenAll(LinesAsync(source), LinesAsync(target));
 
         // A server prints some expressions differently once it has read them from a dump, and so does another major version.
-        return Difference(dumps[0], dumps[1]) is [_, ..] lines
-            && await RestoreAsync(
-                source, target, binaries, [[.. flags.Except(["--inserts"])]], async (copy, _) => Difference(await LinesAsync(copy), dumps[1]).Length > 0)
-            ? lines
-            : [];
+        // What psql fails to restore and the move has brought is no difference.
+        return Difference(dumps[0], dumps[1]) is [] ? [] : await RestoreAsync(
+            source, target, binaries, [[.. flags.Except(["--inserts"])]],
+            async (copy, _) => Difference(await LinesAsync(copy), dumps[1]).Where(d => d[0] == '-' || !dumps[0].Contains(d[2..])).ToArray());
 
         async Task<string[]> LinesAsync(string uri) =>
             [.. (await RunAsync(binaries, "pg_dump", [.. Always, .. flags, uri])).Output.Split('\n').Where(Counts)];
@@ -48,8 +47,8 @@ internal static class Dumps
     }
 
     /// <summary>Restores a dump into a scratch database beside the target. The judge gets its URI and the standard error of psql.</summary>
-    private static async Task<bool> RestoreAsync(
-        string source, string target, string binaries, string[][] passes, Func<string, string, Task<bool>> judge)
+    private static async Task<T> RestoreAsync<T>(
+        string source, string target, string binaries, string[][] passes, Func<string, string, Task<T>> judge)
     {
         var name = $"restored_{Guid.NewGuid():N}";
         var (copy, file) = (new UriBuilder(target) { Path = name }.ToString(), Path.GetTempFileName());
