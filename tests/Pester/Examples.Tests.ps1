@@ -69,14 +69,14 @@ Describe 'The examples of <Command>' -Tag Cluster -ForEach $cases {
     }
 
     BeforeEach {
-        if ($command -like '*-PgSwitchover*') {
+        if ($command -match '-PgSwitchover|^Compare-PgDatabase$') {
             $old, $new = New-DatabasePair
             $null = New-PgSwitchover $old $new -CopySchema -Stop ReadOnly
         }
     }
 
     AfterEach {
-        if ($command -like '*-PgSwitchover*') {
+        if ($command -match '-PgSwitchover|^Compare-PgDatabase$') {
             Remove-DatabasePair $old $new
         }
     }

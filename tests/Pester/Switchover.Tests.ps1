@@ -50,7 +50,7 @@ BeforeAll {
         $dumps = $Old, $New | ForEach-Object {
             $lines = @(pg_dump --schema-only --exclude-schema pgcluster_switchover $_) -notmatch '^(--|\\(un)?restrict|$)'
             $LASTEXITCODE | Should -Be 0
-            (($lines -join "`n") -split ";`n") -notmatch 'pgcluster_' -join ";`n"
+            (($lines -join "`n") -split ';') -notmatch 'pgcluster_' -join ';'
         }
         $dumps[1] | Should -Be $dumps[0]
     }
