@@ -40,7 +40,7 @@ internal static class NotificationRule
     /// <summary>Whether it is news after <paramref name="told"/>, the last event of its subject that the receiver got.</summary>
     public static bool IsNews(ClusterEvent happened, ClusterEvent? told) => happened.Revision > (told?.Revision ?? 0) && happened switch
     {
-        // Each agent concludes a change of health or of a condition by itself, at a revision of its own.
+        // Each agent concludes a change of health or of a condition independently, at a revision of its own.
         { Resolved: { } resolved } => resolved != (told?.Resolved ?? true),
         { Health: null } => true,
         { Health: HealthState.Healthy } => told?.Health == HealthState.Unhealthy,

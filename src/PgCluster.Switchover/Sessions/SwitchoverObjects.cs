@@ -31,7 +31,7 @@ internal static class SwitchoverObjects
             at timestamptz not null default now());
         """;
 
-    // Whoever could dump the database before: its owner, and roles that can read every row of every table. Members inherit the grant.
+    // The roles that could dump the database before: its owner, and those that can read every row of every table. Members inherit the grant.
     private const string Share = """
         with tables as (select c.* from pg_class c join pg_namespace n on n.oid = c.relnamespace
           where relkind in ('r', 'p') and nspname !~ '^pg_' and nspname not in ('information_schema', 'pgcluster_switchover')),
