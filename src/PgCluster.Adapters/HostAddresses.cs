@@ -9,13 +9,13 @@ internal static class HostAddresses
     /// <summary>Looks all of them up at once. A host that is not found within the budget has no address.</summary>
     public static async Task<IReadOnlyDictionary<string, IReadOnlyList<IPAddress>>> FindAsync(IEnumerable<string> hosts, TimeSpan budget, TimeProvider time, CancellationToken cancellationToken)
     {
-        return (await Task.WhenAll(hosts.Select(FindOneAsync)).ConfigureAwait(false)).ToDictionary(StringComparer.Ordinal);
+        return (await Task.WhenAll(hosts.Select(FindOneAsync))).ToDictionary(StringComparer.Ordinal);
 
         async Task<KeyValuePair<string, IReadOnlyList<IPAddress>>> FindOneAsync(string host)
         {
             try
             {
-                return new(host, await Dns.GetHostAddressesAsync(host, cancellationToken).WaitAsync(budget, time, cancellationToken).ConfigureAwait(false));
+                return new(host, await Dns.GetHostAddressesAsync(host, cancellationToken).WaitAsync(budget, time, cancellationToken));
             }
             catch (Exception e) when (e is SocketException or TimeoutException or ArgumentException)
             {

@@ -7,7 +7,7 @@ using PgCluster.Agent.Commands;
 // Nothing but the loop: it has to be there quickly, and stay small.
 if (args is [GuardCommand.Name, var dataDirectory])
 {
-    return await GuardCommand.RunAsync(dataDirectory).ConfigureAwait(false);
+    return await GuardCommand.RunAsync(dataDirectory);
 }
 
 Console.SetOut(new VisibleWriter(Console.Out));
@@ -65,7 +65,7 @@ try
         configuration.ProcessTerminationTimeout = Timeout.InfiniteTimeSpan;
     }
 
-    var code = await parsed.InvokeAsync(configuration).ConfigureAwait(false);
+    var code = await parsed.InvokeAsync(configuration);
     return parsed.Action is ParseErrorAction ? ExitCodes.Usage : code;
 }
 catch (PgClusterException e)

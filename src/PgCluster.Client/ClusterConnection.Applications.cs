@@ -13,7 +13,7 @@ internal sealed partial class ClusterConnection
     public async Task<(string Text, IReadOnlyList<string> Warnings)> GetConnectionStringAsync(
         ClientDriver driver, string? database, string? user, string? caFile, CancellationToken cancellationToken)
     {
-        var poolers = await GetPoolersAsync(cancellationToken).ConfigureAwait(false);
+        var poolers = await GetPoolersAsync(cancellationToken);
         var config = _sites.Last.Config;
         var advice = ConnectionAdvice.For(driver, config, poolers, new ClientLogin(database ?? config.Postgres.Database, user, caFile));
         return (advice.ConnectionString, advice.Warnings);

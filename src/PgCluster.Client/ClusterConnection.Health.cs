@@ -16,20 +16,20 @@ internal sealed partial class ClusterConnection
     /// </summary>
     public async Task<IReadOnlyList<NodeHealth>> GetNodeHealthAsync(CancellationToken cancellationToken)
     {
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
+        var site = await _sites.NowAsync(cancellationToken);
         var looking = site.Prober.ProbeAllAsync(cancellationToken);
         var reading = ReadConsensusAsync(site, cancellationToken);
         var suspended = site.Observer.SuspendedAsync(cancellationToken);
-        await Task.WhenAll(looking, reading, suspended).ConfigureAwait(false);
-        return HealthRows.Nodes(site.Config, await looking.ConfigureAwait(false), await reading.ConfigureAwait(false), await suspended.ConfigureAwait(false));
+        await Task.WhenAll(looking, reading, suspended);
+        return HealthRows.Nodes(site.Config, await looking, await reading, await suspended);
     }
 
     /// <summary>Who has a vote on the nodes' health, how many are needed and who is missing.</summary>
     /// <exception cref="PgClusterException">The store does not answer.</exception>
     public async Task<QuorumStatus> GetQuorumAsync(CancellationToken cancellationToken)
     {
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        return HealthRows.Quorum(site.Config, await site.Health.ReadAsync(cancellationToken).ConfigureAwait(false));
+        var site = await _sites.NowAsync(cancellationToken);
+        return HealthRows.Quorum(site.Config, await site.Health.ReadAsync(cancellationToken));
     }
 
     /// <summary>
@@ -39,7 +39,7 @@ internal sealed partial class ClusterConnection
     /// <exception cref="PgClusterException"><see cref="Reason.NoSuitableNode"/>, saying of each node why not.</exception>
     public async Task<SyncedNode> FindReadNodeAsync(ReadRequest request, CancellationToken cancellationToken)
     {
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
+        var site = await _sites.NowAsync(cancellationToken);
         if (request is { MaxLagBytes: null, MaxLag: null, PastLsn: null })
         {
             request = request with { MaxLagBytes = site.Config.Failover.MaxLag };
@@ -51,7 +51,7 @@ internal sealed partial class ClusterConnection
         for (var look = 0; look < NodeHealthTracker.Threshold; look++)
         {
             // Who failed is not asked again: a dead host costs the budget once.
-            foreach (var probe in await site.Prober.ProbeAsync(site.Config.Nodes.Where(n => trackers[n.Name].State == HealthState.Unknown), cancellationToken).ConfigureAwait(false))
+            foreach (var probe in await site.Prober.ProbeAsync(site.Config.Nodes.Where(n => trackers[n.Name].State == HealthState.Unknown), cancellationToken))
             {
                 trackers[probe.Node].Record(probe);
                 if (!probe.Success)
@@ -62,9 +62,9 @@ internal sealed partial class ClusterConnection
         }
 
         var reports = site.Config.Nodes.Select(n => (n, trackers[n.Name].Last?.Report, trackers[n.Name].Last?.Detail ?? "")).ToArray();
-        var ahead = await site.Observer.FindAheadAsync(reports, cancellationToken).ConfigureAwait(false);
-        var rows = site.Observer.Combine(reports, await suspended.ConfigureAwait(false), ahead);
-        var end = WalEnd.Of([.. rows.Select(r => r.Postgres).OfType<PostgresStatus>()], await last.ConfigureAwait(false));
+        var ahead = await site.Observer.FindAheadAsync(reports, cancellationToken);
+        var rows = site.Observer.Combine(reports, await suspended, ahead);
+        var end = WalEnd.Of([.. rows.Select(r => r.Postgres).OfType<PostgresStatus>()], await last);
         return ReadRouter.Choose(
             site.Config.Name,
             [.. rows.Select(r => new ReadCandidate(end.Measure(r), trackers[r.Name].State, _errors.IsOpen(r.Name), trackers[r.Name].Last?.Detail ?? ""))],
@@ -75,18 +75,18 @@ internal sealed partial class ClusterConnection
     /// <summary>Looks at everything that the cluster's health and its next failover depend on; changes nothing. What does not answer is a check that says so.</summary>
     public async Task<IReadOnlyList<PreflightCheck>> CheckAsync(CancellationToken cancellationToken)
     {
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
+        var site = await _sites.NowAsync(cancellationToken);
         var viewing = site.Observer.ObserveForCheckupAsync(cancellationToken);
         var agreeing = ReadConsensusAsync(site, cancellationToken);
         var rehearsing = OrNullAsync(RehearseElectionAsync(cancellationToken));
         var clocks = ReadClocksAsync(site, cancellationToken);
         var settings = ReadSettingsAsync(site, cancellationToken);
         var certificates = new ClusterDiagnostics(site.Config, site.Peers, _time).CheckCertificatesAsync(cancellationToken);
-        await Task.WhenAll(viewing, agreeing, rehearsing, clocks, settings, certificates).ConfigureAwait(false);
-        var view = await viewing.ConfigureAwait(false);
-        var ballot = view.Store.HasQuorum ? await OrNullAsync(ElectionBallot.ReadAsync(_store, _file, cancellationToken)).ConfigureAwait(false) : null;
-        var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken).ConfigureAwait(false);
-        var servers = await settings.ConfigureAwait(false);
+        await Task.WhenAll(viewing, agreeing, rehearsing, clocks, settings, certificates);
+        var view = await viewing;
+        var ballot = view.Store.HasQuorum ? await OrNullAsync(ElectionBallot.ReadAsync(_store, _file, cancellationToken)) : null;
+        var (suspensionRead, suspension) = await ReadSuspensionAsync(view.Store.HasQuorum, cancellationToken);
+        var servers = await settings;
         var hosts = PoolerAccess.Hosts(site.Config, view.Poolers.Select(p => p.Pooler), servers.Values.SelectMany(s => s.Access ?? []));
         return Checkup.Run(new CheckupFacts
         {
@@ -97,18 +97,18 @@ internal sealed partial class ClusterConnection
             LastLeader = ballot?.LastLeader,
             StoreWasRead = ballot is not null && suspensionRead,
             Suspension = suspension,
-            Consensus = await agreeing.ConfigureAwait(false),
-            Outlook = await rehearsing.ConfigureAwait(false),
-            ClockOffsets = await clocks.ConfigureAwait(false),
+            Consensus = await agreeing,
+            Outlook = await rehearsing,
+            ClockOffsets = await clocks,
             Settings = servers,
-            Addresses = await HostAddresses.FindAsync(hosts, site.Config.Postgres.ConnectTimeout, _time, cancellationToken).ConfigureAwait(false),
-        }).Concat(await certificates.ConfigureAwait(false)).ToArray();
+            Addresses = await HostAddresses.FindAsync(hosts, site.Config.Postgres.ConnectTimeout, _time, cancellationToken),
+        }).Concat(await certificates).ToArray();
     }
 
     /// <summary>The way to the nodes' logs and to their test messages.</summary>
     public async Task<ClusterDiagnostics> GetDiagnosticsAsync(CancellationToken cancellationToken)
     {
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
+        var site = await _sites.NowAsync(cancellationToken);
         return new(site.Config, site.Peers, _time);
     }
 
@@ -119,7 +119,7 @@ internal sealed partial class ClusterConnection
     {
         try
         {
-            var observers = await site.Health.ReadAsync(cancellationToken).ConfigureAwait(false);
+            var observers = await site.Health.ReadAsync(cancellationToken);
             return HealthConsensus.Judge(observers, site.Config.Nodes.Select(n => n.Name), site.Config.Health);
         }
         catch (PgClusterException)
@@ -134,7 +134,7 @@ internal sealed partial class ClusterConnection
     {
         try
         {
-            return await work.ConfigureAwait(false);
+            return await work;
         }
         catch (PgClusterException)
         {
@@ -147,7 +147,7 @@ internal sealed partial class ClusterConnection
     {
         try
         {
-            return hasQuorum ? (true, await Suspension.ReadAsync(_store, cancellationToken).ConfigureAwait(false)) : (false, null);
+            return hasQuorum ? (true, await Suspension.ReadAsync(_store, cancellationToken)) : (false, null);
         }
         catch (PgClusterException)
         {
@@ -161,18 +161,18 @@ internal sealed partial class ClusterConnection
         var asked = await Task.WhenAll(site.Config.Nodes.Select(async node =>
         {
             var before = _time.GetUtcNow();
-            var probe = (await site.Prober.ProbeAsync([node], cancellationToken).ConfigureAwait(false))[0];
+            var probe = (await site.Prober.ProbeAsync([node], cancellationToken))[0];
             var after = _time.GetUtcNow();
             TimeSpan? offset = probe.Report?.ObservedAt is not { } said ? null : said > after ? said - after : said < before ? said - before : TimeSpan.Zero;
             return (node.Name, Offset: offset);
-        })).ConfigureAwait(false);
+        }));
         return asked.Where(a => a.Offset is not null).ToDictionary(a => a.Name, a => a.Offset!.Value, StringComparer.Ordinal);
     }
 
     private static async Task<IReadOnlyDictionary<string, ServerSettings>> ReadSettingsAsync(ClusterSite site, CancellationToken cancellationToken)
     {
         var asked = await Task.WhenAll(site.Config.Nodes.Select(async node =>
-            (node.Name, Settings: await OrNullAsync(site.Servers.ReadSettingsAsync(node, site.Config.Postgres.ConnectTimeout, cancellationToken)).ConfigureAwait(false)))).ConfigureAwait(false);
+            (node.Name, Settings: await OrNullAsync(site.Servers.ReadSettingsAsync(node, site.Config.Postgres.ConnectTimeout, cancellationToken)))));
         return asked.Where(a => a.Settings is not null).ToDictionary(a => a.Name, a => a.Settings!, StringComparer.Ordinal);
     }
 }

@@ -10,9 +10,8 @@ internal sealed partial class ClusterConnection
     public static async Task<(IReadOnlyList<PreflightCheck> Checks, StoreHealth Store)> CheckOnceAsync(
         LoadedConfig loaded, TimeProvider time, CancellationToken cancellationToken)
     {
-        var cluster = new ClusterConnection(loaded, time, NullLoggerFactory.Instance);
-        await using var _ = cluster.ConfigureAwait(false);
-        var checks = await cluster.CheckAsync(cancellationToken).ConfigureAwait(false);
-        return (checks, await cluster._store.GetHealthAsync(cancellationToken).ConfigureAwait(false));
+        await using var cluster = new ClusterConnection(loaded, time, NullLoggerFactory.Instance);
+        var checks = await cluster.CheckAsync(cancellationToken);
+        return (checks, await cluster._store.GetHealthAsync(cancellationToken));
     }
 }

@@ -26,17 +26,17 @@ internal sealed partial class ClusterConnection
         Guid runId, SwitchoverDatabases databases, string holder, bool back, CancellationToken cancellationToken)
     {
         var (own, other) = (databases.SourceUri, databases.TargetUri);
-        var here = await SwitchoverDatabases.ServerOfAsync(own, databases.Source, cancellationToken).ConfigureAwait(false);
-        var there = await SwitchoverDatabases.ServerOfAsync(other, databases.Target, cancellationToken).ConfigureAwait(false);
+        var here = await SwitchoverDatabases.ServerOfAsync(own, databases.Source, cancellationToken);
+        var there = await SwitchoverDatabases.ServerOfAsync(other, databases.Target, cancellationToken);
         var redirect = new Redirect(runId, RedirectState.Pending, there.Host, there.Port, other.EffectiveDatabase, own.EffectiveDatabase)
         {
             Servers = other.Servers.Count > 1 ? other.Addresses : null,
-            SystemIdentifier = await SwitchoverDatabases.SystemOfAsync(databases.Target, cancellationToken).ConfigureAwait(false),
+            SystemIdentifier = await SwitchoverDatabases.SystemOfAsync(databases.Target, cancellationToken),
         };
         var servers = new MoveServers(
             new PrimaryAddress(here.Host, here.Port),
-            await SwitchoverDatabases.SystemOfAsync(databases.Source, cancellationToken).ConfigureAwait(false),
-            await databases.AreOnOneServerAsync(cancellationToken).ConfigureAwait(false));
+            await SwitchoverDatabases.SystemOfAsync(databases.Source, cancellationToken),
+            await databases.AreOnOneServerAsync(cancellationToken));
         return OpenRoute(redirect, servers, holder, back);
     }
 

@@ -75,7 +75,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary><see cref="ClientUri"/> by the current members: a removed node's pooler may still be in the configuration file.</summary>
     public async Task<string> GetClientUriAsync(CancellationToken cancellationToken)
     {
-        await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
+        await _sites.NowAsync(cancellationToken);
         return ClientUri;
     }
 
@@ -92,9 +92,9 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>The cluster at a glance.</summary>
     public async Task<ClusterSummary> GetClusterAsync(CancellationToken cancellationToken)
     {
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        var view = await site.Observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
-        var suspension = view.Store.HasQuorum ? await Suspension.ReadAsync(_store, cancellationToken).ConfigureAwait(false) : null;
+        var site = await _sites.NowAsync(cancellationToken);
+        var view = await site.Observer.ObserveAsync(cancellationToken);
+        var suspension = view.Store.HasQuorum ? await Suspension.ReadAsync(_store, cancellationToken) : null;
         return new ClusterSummary
         {
             Name = site.Config.Name,
@@ -113,7 +113,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
             LockHolder = view.Lock is { Holder: var holder } ? $"{holder.Name}: {holder.Purpose}" : null,
             Automatic = site.Config.Failover.Mode == FailoverMode.Automatic,
             Suspension = suspension,
-            SuspendedNodes = [.. (await site.Observer.SuspendedAsync(cancellationToken).ConfigureAwait(false)).Values.OrderBy(s => s.Name, StringComparer.Ordinal)],
+            SuspendedNodes = [.. (await site.Observer.SuspendedAsync(cancellationToken)).Values.OrderBy(s => s.Name, StringComparer.Ordinal)],
             ConfigFile = ConfigFile,
         };
     }
@@ -124,8 +124,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <exception cref="PgClusterException"><see cref="Reason.NoPrimary"/>, or the store does not answer.</exception>
     public async Task<IReadOnlyList<DurabilityVerdict>> TestDurabilityAsync(DurabilityScope scope, CancellationToken cancellationToken)
     {
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        var view = await site.Observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
+        var site = await _sites.NowAsync(cancellationToken);
+        var view = await site.Observer.ObserveAsync(cancellationToken);
         return view.Store.HasQuorum
             ? DurabilityRule.Judge(view, site.Config, scope)
             : throw new PgClusterException(Reason.StoreUnavailable, "etcd does not answer: which standbys commits wait for is not known");
@@ -134,8 +134,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>Every node; one that does not answer is a row with a state.</summary>
     public async Task<IReadOnlyList<ClusterNode>> GetNodesAsync(CancellationToken cancellationToken)
     {
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        return Shown(await site.Observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false), site);
+        var site = await _sites.NowAsync(cancellationToken);
+        return Shown(await site.Observer.ObserveNodesAsync(cancellationToken), site);
     }
 
     /// <summary>The nodes, and the suspension of automatic failover: null when there is none, or etcd does not say so about as fast as the agents answer.</summary>
@@ -143,19 +143,19 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     {
         using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var reading = FindSuspensionAsync("", force: true, patience.Token);
-        var nodes = await GetNodesAsync(cancellationToken).ConfigureAwait(false);
+        var nodes = await GetNodesAsync(cancellationToken);
         patience.CancelAfter(TimeSpan.FromMilliseconds(500));
         await ((Task)reading).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return (nodes, reading.IsCompletedSuccessfully ? await reading.ConfigureAwait(false) : null);
+        return (nodes, reading.IsCompletedSuccessfully ? await reading : null);
     }
 
     /// <summary>Names of the nodes there are now: asks the store, and no agent. While it does not answer they are those that were known last.</summary>
     public async Task<IReadOnlyList<string>> GetNodeNamesAsync(CancellationToken cancellationToken) =>
-        [.. (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Config.Nodes.Select(n => n.Name)];
+        [.. (await _sites.NowAsync(cancellationToken)).Config.Nodes.Select(n => n.Name)];
 
     /// <summary>Every pooler, configured or registered; one that does not answer is a row with a state.</summary>
     public async Task<IReadOnlyList<PoolerInfo>> GetPoolersAsync(CancellationToken cancellationToken) =>
-        [.. (await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Observer.ObservePoolersAsync(cancellationToken).ConfigureAwait(false)).Select(p => p.Pooler)];
+        [.. (await (await _sites.NowAsync(cancellationToken)).Observer.ObservePoolersAsync(cancellationToken)).Select(p => p.Pooler)];
 
     /// <summary>Pauses a pooler under a lease of its own.</summary>
     /// <param name="pooler">A row of <see cref="GetPoolersAsync"/>.</param>
@@ -170,7 +170,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
         try
         {
             return await keeper.PauseAsync(
-                id, holder, timeout ?? _file.Failover.PauseTimeout, expiry ?? _file.Failover.PauseExpiry, cancellationToken).ConfigureAwait(false);
+                id, holder, timeout ?? _file.Failover.PauseTimeout, expiry ?? _file.Failover.PauseExpiry, cancellationToken);
         }
         catch (OperationCanceledException)
         {
@@ -204,11 +204,11 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
 
     /// <summary>The daemons of the cluster: those of every machine whose agent, or whose proxy with an address, answers. Silent has an error for each that does not.</summary>
     public async Task<(IReadOnlyList<ClusterDaemon> Daemons, IReadOnlyList<PgClusterException> Silent)> GetDaemonsAsync(CancellationToken cancellationToken) =>
-        await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Daemons.ListAsync(cancellationToken).ConfigureAwait(false);
+        await (await _sites.NowAsync(cancellationToken)).Daemons.ListAsync(cancellationToken);
 
     /// <summary>Starts a daemon's program to see whether it could take over from it; the daemon goes on.</summary>
     public async Task<DaemonRehearsal> RehearseDaemonAsync(ClusterDaemon daemon, CancellationToken cancellationToken) =>
-        await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Daemons.RehearseAsync(daemon, cancellationToken).ConfigureAwait(false);
+        await (await _sites.NowAsync(cancellationToken)).Daemons.RehearseAsync(daemon, cancellationToken);
 
     /// <summary>Lets a daemon end, and returns when it has.</summary>
     /// <param name="daemon">As <see cref="GetDaemonsAsync"/> had it.</param>
@@ -219,13 +219,13 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// It was not told, and goes on: <see cref="Reason.PlanStale"/>, <see cref="Reason.NotSupportedHere"/>, <see cref="Reason.AccessDenied"/>. It was told, and has not ended in time: <see cref="Reason.StepTimeout"/>.
     /// </exception>
     public async Task StopDaemonAsync(ClusterDaemon daemon, TimeSpan? drain, TimeSpan timeout, CancellationToken cancellationToken) =>
-        await (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Daemons.StopAsync(daemon, drain, timeout, cancellationToken).ConfigureAwait(false);
+        await (await _sites.NowAsync(cancellationToken)).Daemons.StopAsync(daemon, drain, timeout, cancellationToken);
 
     /// <summary>Puts a node back into service; what it was suspended for, or null when it was in service.</summary>
     /// <param name="actor">user@host of who asks.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, or why the store does not do it.</exception>
     public async Task<NodeSuspension?> ResumeNodeAsync(string node, string actor, CancellationToken cancellationToken) =>
-        await NodeSuspensions.ResumeAsync((await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Scope, Named(node), actor, cancellationToken).ConfigureAwait(false);
+        await NodeSuspensions.ResumeAsync((await _sites.NowAsync(cancellationToken)).Scope, Named(node), actor, cancellationToken);
 
     /// <summary>The suspension that holds and that another one, or its end, would take the place of; null when none does.</summary>
     /// <param name="actor">user@host of who asks.</param>
@@ -233,7 +233,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: it is somebody else's, and this is not forced.</exception>
     public async Task<ClusterSuspension?> FindSuspensionAsync(string actor, bool force, CancellationToken cancellationToken)
     {
-        var standing = await Suspension.ReadAsync(_store, cancellationToken).ConfigureAwait(false);
+        var standing = await Suspension.ReadAsync(_store, cancellationToken);
         Suspension.RefuseOthers(standing, actor, force);
         return standing;
     }
@@ -248,11 +248,11 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// </exception>
     public async Task<ClusterSuspension> SuspendAsync(TimeSpan length, string why, string owner, bool force, CancellationToken cancellationToken)
     {
-        var suspension = await Suspension.BeginAsync(_store, _file, owner, why, length, force, _time, cancellationToken).ConfigureAwait(false);
-        await UntilMaintenanceAsync(true, cancellationToken).ConfigureAwait(false);
+        var suspension = await Suspension.BeginAsync(_store, _file, owner, why, length, force, _time, cancellationToken);
+        await UntilMaintenanceAsync(true, cancellationToken);
         if (_file.Manager == ClusterManager.Native)
         {
-            await GuardWait.UntilOffAsync(_store, _file, suspension, _time, cancellationToken).ConfigureAwait(false);
+            await GuardWait.UntilOffAsync(_store, _file, suspension, _time, cancellationToken);
         }
 
         return suspension;
@@ -265,11 +265,11 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     public async Task<ClusterSuspension?> ResumeAsync(string actor, bool force, CancellationToken cancellationToken)
     {
         // Maintenance that somebody else began is theirs to end.
-        var ours = await _store.GetAsync(PendingCleanup.KeyOf(CleanupKind.Maintenance, ""), cancellationToken).ConfigureAwait(false) is not null;
-        var ended = await Suspension.EndAsync(_store, _file, actor, force, _time, cancellationToken).ConfigureAwait(false);
+        var ours = await _store.GetAsync(PendingCleanup.KeyOf(CleanupKind.Maintenance, ""), cancellationToken) is not null;
+        var ended = await Suspension.EndAsync(_store, _file, actor, force, _time, cancellationToken);
         if (ended is not null && ours)
         {
-            await UntilMaintenanceAsync(false, cancellationToken).ConfigureAwait(false);
+            await UntilMaintenanceAsync(false, cancellationToken);
         }
 
         return ended;
@@ -278,11 +278,11 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>Who would lead next if the leader were lost now: asks every agent and changes nothing.</summary>
     public async Task<ElectionOutlook> RehearseElectionAsync(CancellationToken cancellationToken)
     {
-        var site = await OwnSiteAsync("an election", cancellationToken).ConfigureAwait(false);
-        var ballot = await ElectionBallot.ReadAsync(_store, _file, cancellationToken).ConfigureAwait(false);
+        var site = await OwnSiteAsync("an election", cancellationToken);
+        var ballot = await ElectionBallot.ReadAsync(_store, _file, cancellationToken);
         var verdict = await ballot.VoteAsync(
             site.Config,
-            (node, token) => site.Peers.Node(node.Name).GetStatusAsync(token), ballot.State.Leader?.Node, _ => null, _time, cancellationToken).ConfigureAwait(false);
+            (node, token) => site.Peers.Node(node.Name).GetStatusAsync(token), ballot.State.Leader?.Node, _ => null, _time, cancellationToken);
         return new ElectionOutlook
         {
             Cluster = site.Config.Name,
@@ -300,8 +300,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     {
         if (_file.Manager == ClusterManager.Pacemaker)
         {
-            var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-            await PacemakerWait.UntilAsync(site.Observer, _file.Pacemaker, _time, p => p.InMaintenance == on, on ? "maintenance mode" : "the end of maintenance mode", cancellationToken).ConfigureAwait(false);
+            var site = await _sites.NowAsync(cancellationToken);
+            await PacemakerWait.UntilAsync(site.Observer, _file.Pacemaker, _time, p => p.InMaintenance == on, on ? "maintenance mode" : "the end of maintenance mode", cancellationToken);
         }
     }
 
@@ -310,7 +310,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
 
     /// <summary>The history, newest first.</summary>
     public async Task<IReadOnlyList<OperationReport>> GetHistoryAsync(CancellationToken cancellationToken) =>
-        [.. (await _store.ListAsync(StoreKeys.History, cancellationToken).ConfigureAwait(false)).Entries
+        [.. (await _store.ListAsync(StoreKeys.History, cancellationToken)).Entries
             .OrderByDescending(e => e.Key, StringComparer.Ordinal).Select(e => OperationHistory.FromJson(e.Value)).OfType<OperationReport>()];
 
     /// <summary>
@@ -320,8 +320,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <param name="warn">Told, once each, when etcd or the servers cannot be asked from here; null for nobody.</param>
     public async IAsyncEnumerable<PrimaryChange> WatchPrimaryAsync(Action<string>? warn, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        var site = await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
-        await foreach (var change in new PrimaryWatch(_store, site.Servers, _file, site.Config, _time).ReadAsync(warn ?? (static _ => { }), cancellationToken).ConfigureAwait(false))
+        var site = await _sites.NowAsync(cancellationToken);
+        await foreach (var change in new PrimaryWatch(_store, site.Servers, _file, site.Config, _time).ReadAsync(warn ?? (static _ => { }), cancellationToken))
         {
             yield return change;
         }
@@ -330,7 +330,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <summary>How the cluster stands now, then everything that happens to it, until cancelled. Survives the store's restarts; what was missed shows as a gap.</summary>
     public async IAsyncEnumerable<ClusterEvent> WatchAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        await foreach (var change in new ClusterWatch(_store, _file, _time).ReadAsync(cancellationToken).ConfigureAwait(false))
+        await foreach (var change in new ClusterWatch(_store, _file, _time).ReadAsync(cancellationToken))
         {
             yield return change;
         }
@@ -345,10 +345,10 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// </exception>
     public async Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken)
     {
-        var site = await OwnSiteAsync("who has which role", cancellationToken).ConfigureAwait(false);
-        var leader = await _store.GetLeaderAsync(cancellationToken).ConfigureAwait(false)
+        var site = await OwnSiteAsync("who has which role", cancellationToken);
+        var leader = await _store.GetLeaderAsync(cancellationToken)
             ?? throw new PgClusterException(Reason.NoPrimary, "nobody leads, and without a leader there is nobody whose standbys could be chosen");
-        return await site.Peers.Node(leader.Node).AdjustRolesAsync(request, cancellationToken).ConfigureAwait(false);
+        return await site.Peers.Node(leader.Node).AdjustRolesAsync(request, cancellationToken);
     }
 
     /// <summary>
@@ -367,28 +367,28 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     {
         if (names is not null)
         {
-            var config = (await _sites.NowAsync(cancellationToken).ConfigureAwait(false)).Config;
+            var config = (await _sites.NowAsync(cancellationToken)).Config;
             names = [.. names.Select(config.NodeNamed)];
         }
 
-        var view = await new ReadinessWait(LookAsync, _time).RunAsync(names, condition, timeout, looked ?? (static _ => { }), cancellationToken).ConfigureAwait(false);
+        var view = await new ReadinessWait(LookAsync, _time).RunAsync(names, condition, timeout, looked ?? (static _ => { }), cancellationToken);
         return Shown(view.Nodes.Where(n => names?.Contains(n.Name) ?? true), _sites.Last);
 
         async Task<ReadinessSnapshot> LookAsync(CancellationToken token)
         {
-            var site = await _sites.NowAsync(token).ConfigureAwait(false);
+            var site = await _sites.NowAsync(token);
             var viewing = site.Observer.ObserveAsync(token);
             var agreeing = condition == NodeCondition.Ready ? ReadConsensusAsync(site, token) : Task.FromResult<ConsensusView?>(null);
-            await Task.WhenAll(viewing, agreeing).ConfigureAwait(false);
-            return new ReadinessSnapshot(site.Config.Manager, await viewing.ConfigureAwait(false), await agreeing.ConfigureAwait(false));
+            await Task.WhenAll(viewing, agreeing);
+            return new ReadinessSnapshot(site.Config.Manager, await viewing, await agreeing);
         }
     }
 
     /// <summary>Closes every connection.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _sites.DisposeAsync().ConfigureAwait(false);
-        await _store.DisposeAsync().ConfigureAwait(false);
+        await _sites.DisposeAsync();
+        await _store.DisposeAsync();
     }
 
     private ClusterNode[] Shown(IEnumerable<NodeObservation> nodes, ClusterSite site) =>
@@ -399,5 +399,5 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>: Pacemaker does.</exception>
     private async Task<ClusterSite> OwnSiteAsync(string what, CancellationToken cancellationToken) => _file.Manager == ClusterManager.Pacemaker
         ? throw new PgClusterException(Reason.NotSupportedHere, $"Pacemaker holds {_file.Name} together (cluster.manager), and {what} is its business: use its own tools for that") { Target = _file.Name }
-        : await _sites.NowAsync(cancellationToken).ConfigureAwait(false);
+        : await _sites.NowAsync(cancellationToken);
 }

@@ -31,14 +31,14 @@ internal sealed class ClusterDiagnostics
     /// <summary>What some of <see cref="Nodes"/> logged in a span of time.</summary>
     public async Task<ClusterLog> GetLogAsync(IEnumerable<string> nodes, IReadOnlyList<LogSource> sources, DateTimeOffset since, DateTimeOffset until, CancellationToken cancellationToken)
     {
-        var logs = await Task.WhenAll(nodes.SelectMany(_ => sources.Distinct(), ReadAsync)).ConfigureAwait(false);
+        var logs = await Task.WhenAll(nodes.SelectMany(_ => sources.Distinct(), ReadAsync));
         return new([.. logs.SelectMany(l => l.Entries).OrderBy(e => e.Time)], [.. logs.SelectMany(l => l.Notes)], [.. logs.SelectMany(l => l.Failures).DistinctBy(e => e.Target)]);
 
         async Task<ClusterLog> ReadAsync(string node, LogSource source)
         {
             try
             {
-                var (lines, notes) = await Agent(node, Budget).GetLogAsync(source, since, until, cancellationToken).ConfigureAwait(false);
+                var (lines, notes) = await Agent(node, Budget).GetLogAsync(source, since, until, cancellationToken);
                 return new([.. lines.Select(l => new ClusterLogEntry(_config.Name, node, l.Time, source, l.Level, l.Message))], [.. notes.Select(note => $"{node}: {note}")], []);
             }
             catch (PgClusterException e)
@@ -54,7 +54,7 @@ internal sealed class ClusterDiagnostics
         string? error;
         try
         {
-            error = await Agent(node, Budget + _config.Notifications.Single(n => n.Name == receiver).Timeout).TestNotificationAsync(receiver, cancellationToken).ConfigureAwait(false);
+            error = await Agent(node, Budget + _config.Notifications.Single(n => n.Name == receiver).Timeout).TestNotificationAsync(receiver, cancellationToken);
         }
         catch (PgClusterException e)
         {
@@ -73,14 +73,14 @@ internal sealed class ClusterDiagnostics
         }
 
         var hosts = _config.Nodes.Select(n => (n.Name, Address: n.Agent)).Concat(_config.Poolers.Select(p => (p.Name, Address: p.Keeper))).DistinctBy(h => h.Address);
-        var theirs = await Task.WhenAll(hosts.Select(h => ReadAsync(h.Name, h.Address))).ConfigureAwait(false);
+        var theirs = await Task.WhenAll(hosts.Select(h => ReadAsync(h.Name, h.Address)));
         return CertificateCheckup.Run([.. theirs.SelectMany(files => files), .. own], _time.GetUtcNow());
 
         async Task<IEnumerable<(string, CertificateExpiry)>> ReadAsync(string name, HostPort address)
         {
             try
             {
-                return (await _peers.DiagnosticsAt(address, name, _config.Failover.HealthCheckTimeout).GetCertificatesAsync(cancellationToken).ConfigureAwait(false)).Select(file => (name, file));
+                return (await _peers.DiagnosticsAt(address, name, _config.Failover.HealthCheckTimeout).GetCertificatesAsync(cancellationToken)).Select(file => (name, file));
             }
             catch (PgClusterException)
             {

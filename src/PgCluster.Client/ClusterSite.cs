@@ -45,6 +45,6 @@ internal sealed class ClusterSite : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         Peers.Dispose();
-        await Servers.DisposeAsync().ConfigureAwait(false);
+        await Servers.DisposeAsync();
     }
 }

@@ -37,7 +37,7 @@ internal sealed class ClusterSites : IAsyncDisposable
     /// <summary>With the nodes there are now.</summary>
     public async Task<ClusterSite> NowAsync(CancellationToken cancellationToken)
     {
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
             if (_silentSince is { } since && _time.GetElapsedTime(since) < AfterSilence)
@@ -45,7 +45,7 @@ internal sealed class ClusterSites : IAsyncDisposable
                 return Last;
             }
 
-            var members = await ReadAsync(cancellationToken).ConfigureAwait(false);
+            var members = await ReadAsync(cancellationToken);
             _silentSince = members is null ? _time.GetTimestamp() : null;
             if (members is null || members.Revision == _revision)
             {
@@ -72,7 +72,7 @@ internal sealed class ClusterSites : IAsyncDisposable
     {
         foreach (var site in _all)
         {
-            await site.DisposeAsync().ConfigureAwait(false);
+            await site.DisposeAsync();
         }
 
         _gate.Dispose();
@@ -83,7 +83,7 @@ internal sealed class ClusterSites : IAsyncDisposable
         using var budget = new TimeLimit(_file.Failover.HealthCheckTimeout, _time, cancellationToken);
         try
         {
-            return await Members.ReadAsync(_store, budget.Token).ConfigureAwait(false);
+            return await Members.ReadAsync(_store, budget.Token);
         }
         catch (PgClusterException)
         {

@@ -38,11 +38,11 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
             throw new PgClusterException(Reason.InvalidArgument, $"The timeout has to be between 1 second and 7 days, not {Timeout:c}.");
         }
 
-        var nodes = await LeftAsync(cancellationToken).ConfigureAwait(false);
+        var nodes = await LeftAsync(cancellationToken);
         List<PlanStep> steps = [];
         foreach (var name in nodes.Select(n => n.Name))
         {
-            var plan = (await cluster.PrepareAsync(Suspension with { Node = name }, cancellationToken).ConfigureAwait(false)).Plan;
+            var plan = (await cluster.PrepareAsync(Suspension with { Node = name }, cancellationToken)).Plan;
             if (plan.Refusal is { } refusal)
             {
                 throw refusal;
@@ -76,25 +76,25 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
     public async Task RunAsync(Func<ClusterNode, Task<IReadOnlyList<object>>> work, Func<NodeMaintenance, Task> report, CancellationToken cancellationToken)
     {
         // The order is made anew each time: roles change as nodes leave and return.
-        while (_left.Count > 0 && await LeftAsync(cancellationToken).ConfigureAwait(false) is [var node, ..])
+        while (_left.Count > 0 && await LeftAsync(cancellationToken) is [var node, ..])
         {
             _left.Remove(node.Name);
-            var meter = Writers > 0 ? await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = cluster.ClientUri, Writers = Writers }, cancellationToken).ConfigureAwait(false) : null;
+            var meter = Writers > 0 ? await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = cluster.ClientUri, Writers = Writers }, cancellationToken) : null;
             try
             {
                 var began = time.GetTimestamp();
-                var (result, failure) = await MaintainAsync(node, work, cancellationToken).ConfigureAwait(false);
+                var (result, failure) = await MaintainAsync(node, work, cancellationToken);
                 result = result with { DurationSeconds = time.GetElapsedTime(began).TotalSeconds };
                 try
                 {
-                    result = result with { Clients = meter is null ? null : await meter.StopAsync(cancellationToken).ConfigureAwait(false) };
+                    result = result with { Clients = meter is null ? null : await meter.StopAsync(cancellationToken) };
                 }
                 catch (PgClusterException e)
                 {
                     failure ??= e;
                 }
 
-                await report(result).ConfigureAwait(false);
+                await report(result);
                 if (failure is not null)
                 {
                     throw failure;
@@ -104,7 +104,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
             {
                 if (meter is not null)
                 {
-                    await meter.DisposeAsync().ConfigureAwait(false);
+                    await meter.DisposeAsync();
                 }
 
                 if (meter?.LeftBehind is { } table)
@@ -123,11 +123,11 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
         var isOut = false;
         try
         {
-            var byPacemaker = (await cluster.GetClusterAsync(cancellationToken).ConfigureAwait(false)).Manager == "pacemaker";
+            var byPacemaker = (await cluster.GetClusterAsync(cancellationToken)).Manager == "pacemaker";
             var agent = WaitsForRestart
-                ? await AgentOfAsync(name, cancellationToken).ConfigureAwait(false) ?? throw new PgClusterException(Reason.AgentUnreachable, "its agent does not say when it started")
+                ? await AgentOfAsync(name, cancellationToken) ?? throw new PgClusterException(Reason.AgentUnreachable, "its agent does not say when it started")
                 : default;
-            var drained = await DrainAsync(name, cancellationToken).ConfigureAwait(false);
+            var drained = await DrainAsync(name, cancellationToken);
             result = result with { NewPrimary = drained.NewPrimary == drained.OldPrimary ? null : drained.NewPrimary, PausedSeconds = drained.PausedSeconds ?? 0 };
             isOut = drained.Outcome == OperationOutcome.Succeeded;
             cancellationToken.ThrowIfCancellationRequested();
@@ -138,24 +138,24 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
             }
 
             Progress($"{name}: running the script block");
-            result = result with { Output = await work(node).ConfigureAwait(false) };
+            result = result with { Output = await work(node) };
             if (WaitsForRestart)
             {
                 await UntilAsync(
                     name,
-                    async () => await AgentOfAsync(name, cancellationToken).ConfigureAwait(false) is { } now && now != agent ? null : new(Reason.NodeNotReady, "its agent has not restarted"),
-                    cancellationToken).ConfigureAwait(false);
+                    async () => await AgentOfAsync(name, cancellationToken) is { } now && now != agent ? null : new(Reason.NodeNotReady, "its agent has not restarted"),
+                    cancellationToken);
             }
 
             // Pacemaker only starts the server of a node that is in service.
             if (!byPacemaker)
             {
-                await WaitAsync(NodeCondition.InRole).ConfigureAwait(false);
+                await WaitAsync(NodeCondition.InRole);
             }
 
-            await cluster.ResumeNodeAsync(name, Suspension.Actor, cancellationToken).ConfigureAwait(false);
+            await cluster.ResumeNodeAsync(name, Suspension.Actor, cancellationToken);
             isOut = false;
-            await WaitAsync(NodeCondition.Ready).ConfigureAwait(false);
+            await WaitAsync(NodeCondition.Ready);
             return (result, null);
         }
         catch (OperationCanceledException) when (isOut)
@@ -181,9 +181,9 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
 
         // The node before this one may still be catching up, or becoming synchronous again.
         await UntilAsync(
-            name, async () => (operation = await cluster.PrepareAsync(request, cancellationToken).ConfigureAwait(false)).Plan.Refusal, cancellationToken).ConfigureAwait(false);
+            name, async () => (operation = await cluster.PrepareAsync(request, cancellationToken)).Plan.Refusal, cancellationToken);
         Progress($"{name}: draining");
-        var report = await operation.RunAsync(null, cancellationToken).ConfigureAwait(false);
+        var report = await operation.RunAsync(null, cancellationToken);
         foreach (var session in operation.Details?.Sessions ?? [])
         {
             Warn($"A session is left on '{name}': pid {session.Pid} of {session.User} in {session.Database} ({session.Application}).");
@@ -195,7 +195,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
     /// <summary>The nodes that are still to do: asynchronous standbys, synchronous ones, the primary.</summary>
     private async Task<ClusterNode[]> LeftAsync(CancellationToken cancellationToken)
     {
-        var nodes = (await cluster.GetNodesAsync(cancellationToken).ConfigureAwait(false)).Where(n => _left.Contains(n.Name)).ToList();
+        var nodes = (await cluster.GetNodesAsync(cancellationToken)).Where(n => _left.Contains(n.Name)).ToList();
         return nodes.Find(n => n.Suspended is not null) is { } suspended
             ? throw new PgClusterException(Reason.PreflightFailed, $"The maintenance would put {suspended.Name} back into service, but it was {suspended.Suspended}")
             {
@@ -207,14 +207,14 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
 
     /// <summary>Which process a node's agent is; null when it does not answer. After a reboot the pid alone may be the same.</summary>
     private async Task<(int Pid, DateTimeOffset StartedAt)?> AgentOfAsync(string name, CancellationToken cancellationToken) =>
-        (await cluster.GetDaemonsAsync(cancellationToken).ConfigureAwait(false)).Daemons.FirstOrDefault(d => d.Name == $"supervise-{name}" && d.State == DaemonState.Running) is { } agent
+        (await cluster.GetDaemonsAsync(cancellationToken)).Daemons.FirstOrDefault(d => d.Name == $"supervise-{name}" && d.State == DaemonState.Running) is { } agent
             ? (agent.Pid, agent.StartedAt)
             : null;
 
     private async Task UntilAsync(string name, Func<Task<PgClusterException?>> obstacle, CancellationToken cancellationToken)
     {
         var began = time.GetTimestamp();
-        while (await obstacle().ConfigureAwait(false) is { } found)
+        while (await obstacle() is { } found)
         {
             if (time.GetElapsedTime(began) >= Timeout)
             {
@@ -222,7 +222,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
             }
 
             Progress($"{name}: {found.Message}");
-            await Task.Delay(TimeSpan.FromSeconds(1), time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromSeconds(1), time, cancellationToken);
         }
     }
 }

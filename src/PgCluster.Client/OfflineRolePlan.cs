@@ -12,7 +12,7 @@ internal static class OfflineRolePlan
     {
         try
         {
-            return RoleMemberReader.Read(await File.ReadAllTextAsync(path, cancellationToken).ConfigureAwait(false));
+            return RoleMemberReader.Read(await File.ReadAllTextAsync(path, cancellationToken));
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -29,7 +29,7 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
     {
         var merged = Channel.CreateBounded<PrimaryChange>(new BoundedChannelOptions(Capacity) { SingleReader = true });
         var changes = Loops.MergeAsync(merged, stop => [TrackPrimaryAsync(merged, warn, stop), TrackMembersAsync(stop), TrackServersAsync(merged, warn, stop)], cancellationToken);
-        await foreach (var change in changes.ConfigureAwait(false))
+        await foreach (var change in changes)
         {
             yield return change;
         }
@@ -62,7 +62,7 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
     private Task TrackMembersAsync(CancellationToken cancellationToken) => new KeyLoop(store, StoreKeys.Members, isPrefix: true, file.Agent.KeyRetryInterval, time, _ => { }).RunAsync(
         async _ =>
         {
-            _now = MemberOverlay.Apply(file, await Members.ReadAsync(store, cancellationToken).ConfigureAwait(false));
+            _now = MemberOverlay.Apply(file, await Members.ReadAsync(store, cancellationToken));
             _membersChanged.Writer.TryWrite(true);
         },
         cancellationToken);
@@ -76,10 +76,10 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
             var now = _now;
             using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
             var looking = servers.RunAsync(now, c => ReportAsync(output, c, cancellationToken), warn, stop.Token);
-            var first = await Task.WhenAny(looking, WaitForChangeAsync(now, stop.Token)).ConfigureAwait(false);
-            await stop.CancelAsync().ConfigureAwait(false);
+            var first = await Task.WhenAny(looking, WaitForChangeAsync(now, stop.Token));
+            await stop.CancelAsync();
             await looking.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await first.ConfigureAwait(false);
+            await first;
         }
     }
 
@@ -87,7 +87,7 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
     {
         while (_now.Equals(before))
         {
-            await _membersChanged.Reader.ReadAsync(cancellationToken).ConfigureAwait(false);
+            await _membersChanged.Reader.ReadAsync(cancellationToken);
         }
     }
 
@@ -96,7 +96,7 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
     {
         try
         {
-            return In(_now) ?? In(MemberOverlay.Apply(file, await Members.ReadAsync(store, cancellationToken).ConfigureAwait(false)));
+            return In(_now) ?? In(MemberOverlay.Apply(file, await Members.ReadAsync(store, cancellationToken)));
         }
         catch (PgClusterException)
         {
@@ -120,7 +120,7 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
         {
             Cluster = file.Name,
             Kind = kind,
-            Primary = address is null ? null : await NameOfAsync(address, cancellationToken).ConfigureAwait(false),
+            Primary = address is null ? null : await NameOfAsync(address, cancellationToken),
             Host = address?.Host,
             Port = address?.Port ?? 0,
             Previous = _last?.Primary,
@@ -128,12 +128,12 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
             ObservedAt = time.GetUtcNow(),
         };
         Volatile.Write(ref _last, change);
-        await output.WriteAsync(change, cancellationToken).ConfigureAwait(false);
+        await output.WriteAsync(change, cancellationToken);
     }
 
     private async Task ReportAsync(ChannelWriter<PrimaryChange> output, SplitBrainChange change, CancellationToken cancellationToken)
     {
-        var (leader, word) = await ReadLeaderAsync(cancellationToken).ConfigureAwait(false);
+        var (leader, word) = await ReadLeaderAsync(cancellationToken);
         var last = Volatile.Read(ref _last);
         await output.WriteAsync(
             new PrimaryChange
@@ -150,14 +150,14 @@ internal sealed class PrimaryWatch(IClusterStore store, IServerProbe probe, Clus
                 Revision = last?.Revision ?? 0,
                 ObservedAt = time.GetUtcNow(),
             },
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
     }
 
     private async Task<(string? Leader, string Word)> ReadLeaderAsync(CancellationToken cancellationToken)
     {
         try
         {
-            var leader = (await store.GetLeaderAsync(cancellationToken).ConfigureAwait(false))?.Node;
+            var leader = (await store.GetLeaderAsync(cancellationToken))?.Node;
             return (leader, leader is null ? "nobody leads" : $"{leader} leads");
         }
         catch (PgClusterException e)

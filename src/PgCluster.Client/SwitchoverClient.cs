@@ -50,7 +50,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
 
     /// <summary>True when <see cref="DefineAsync"/> has been called for the source.</summary>
     public async Task<bool> IsDefinedAsync(CancellationToken cancellationToken) =>
-        (await _away.ReadSourceAsync(cancellationToken).ConfigureAwait(false))?.Defined is not null;
+        (await _away.ReadSourceAsync(cancellationToken))?.Defined is not null;
 
     /// <summary>Prepares both databases and remembers what is to be moved and how. Repeating it changes the options.</summary>
     /// <exception cref="PgClusterException">
@@ -62,7 +62,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         var definition = new SwitchoverDefinition(Redact(options), SwitchoverEngine.Auto);
 
         // Neither a subscription nor the schema is tried here.
-        var facts = await _away.ReadFactsAsync(options with { Engine = SwitchoverEngine.Changelog, CopySchema = false, CopyRoles = false }, cancellationToken).ConfigureAwait(false);
+        var facts = await _away.ReadFactsAsync(options with { Engine = SwitchoverEngine.Changelog, CopySchema = false, CopyRoles = false }, cancellationToken);
         if (facts.SameDatabase)
         {
             throw new PgClusterException(Reason.PreflightFailed, $"source and target are the same database: {Source}");
@@ -75,7 +75,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
 
         await _away.OnSourceAsync(async source =>
         {
-            var row = await SwitchoverObjects.ReadAsync(source, cancellationToken).ConfigureAwait(false);
+            var row = await SwitchoverObjects.ReadAsync(source, cancellationToken);
             switch (row?.Pointer)
             {
                 case SwitchoverPointer.UseNextDb:
@@ -86,9 +86,9 @@ internal sealed class SwitchoverClient : IAsyncDisposable
                     break;
             }
 
-            await InstallAsync(source).ConfigureAwait(false);
+            await InstallAsync(source);
             if (row is { RunId: { } earlier } && _away.InterruptedIn(row) is null
-                && (await WayBack.ReadTablesAsync(source, earlier, cancellationToken).ConfigureAwait(false)).Count > 0)
+                && (await WayBack.ReadTablesAsync(source, earlier, cancellationToken)).Count > 0)
             {
                 throw new PgClusterException(
                     Reason.SwitchoverNotReady,
@@ -99,26 +99,26 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             if (row is not null && _away.InterruptedIn(row) is { } before)
             {
                 definition = definition with { Engine = options.Engine == SwitchoverEngine.Auto ? before.Engine : options.Engine, TargetId = before.TargetId };
-                if (definition.GoesOnWith(before) && await _away.LeadsToTargetAsync(before, cancellationToken).ConfigureAwait(false))
+                if (definition.GoesOnWith(before) && await _away.LeadsToTargetAsync(before, cancellationToken))
                 {
-                    return await SwitchoverObjects.DefineAsync(source, row.RunId, definition.ToJson(), cancellationToken).ConfigureAwait(false);
+                    return await SwitchoverObjects.DefineAsync(source, row.RunId, definition.ToJson(), cancellationToken);
                 }
 
                 definition = definition with { Engine = SwitchoverEngine.Auto, TargetId = null };
 
                 // What an interrupted run of other options left behind would be taken for this one's.
-                await _away.Cleanup.AbandonAsync(row, cancellationToken).ConfigureAwait(false);
+                await _away.Cleanup.AbandonAsync(row, cancellationToken);
             }
 
-            return await SwitchoverObjects.DefineAsync(source, null, definition.ToJson(), cancellationToken).ConfigureAwait(false);
-        }).ConfigureAwait(false);
-        await _away.OnTargetAsync(InstallAsync).ConfigureAwait(false);
-        return await GetStatusAsync(cancellationToken).ConfigureAwait(false);
+            return await SwitchoverObjects.DefineAsync(source, null, definition.ToJson(), cancellationToken);
+        });
+        await _away.OnTargetAsync(InstallAsync);
+        return await GetStatusAsync(cancellationToken);
 
         async Task<bool> InstallAsync(NpgsqlConnection side)
         {
-            await SwitchoverObjects.InstallAsync(side, [], cancellationToken).ConfigureAwait(false);
-            return await SwitchoverObjects.ShareAsync(side, cancellationToken).ConfigureAwait(false);
+            await SwitchoverObjects.InstallAsync(side, [], cancellationToken);
+            return await SwitchoverObjects.ShareAsync(side, cancellationToken);
         }
     }
 
@@ -126,7 +126,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
     /// <exception cref="PgClusterException">A database cannot be read, both are the same, or a schema or pattern matches nothing.</exception>
     public async Task<IReadOnlyList<DatabaseDifference>> CompareAsync(SwitchoverOptions options, CancellationToken cancellationToken)
     {
-        var facts = await _away.ReadFactsAsync(options with { Engine = SwitchoverEngine.Changelog }, cancellationToken).ConfigureAwait(false);
+        var facts = await _away.ReadFactsAsync(options with { Engine = SwitchoverEngine.Changelog }, cancellationToken);
         if (SwitchoverPreflight.RefusalOfComparison(facts, options) is { } refusal)
         {
             throw new PgClusterException(refusal.Reason, $"{refusal.Evidence} -- {refusal.Remedy}");
@@ -135,15 +135,15 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         var comparison = new DatabaseComparison(_away.Databases, options);
         return
         [
-            .. await comparison.DefinitionsAsync(cancellationToken).ConfigureAwait(false),
-            .. options.Verify == SwitchoverVerify.None ? [] : await comparison.RowsAsync(_time, cancellationToken).ConfigureAwait(false),
+            .. await comparison.DefinitionsAsync(cancellationToken),
+            .. options.Verify == SwitchoverVerify.None ? [] : await comparison.RowsAsync(_time, cancellationToken),
         ];
     }
 
     /// <summary>Looks at both databases and makes the plan. Changes nothing. An observer of the run that takes progress is told how far the copy is.</summary>
     public async Task<IOperation> PrepareAsync(MoveRequest request, CancellationToken cancellationToken)
     {
-        var (definition, way, checks) = await (request.Rollback ? CheckRollbackAsync(cancellationToken) : CheckAsync(request.Options, cancellationToken)).ConfigureAwait(false);
+        var (definition, way, checks) = await (request.Rollback ? CheckRollbackAsync(cancellationToken) : CheckAsync(request.Options, cancellationToken));
         var move = new DatabaseMove(definition, _limits, ct => OpenAsync(definition, request.Cluster(), request.Actor, ct), _time, request.Why, request.Actor);
         move.Decide(way.Databases.SourceUri.ToString(), way.Databases.TargetUri.ToString(), checks);
         return move;
@@ -156,22 +156,22 @@ internal sealed class SwitchoverClient : IAsyncDisposable
     /// <exception cref="PgClusterException"><see cref="Reason.SwitchoverNotReady"/>: none was prepared in the source.</exception>
     public async Task<SwitchoverStatus> GetStatusAsync(CancellationToken cancellationToken)
     {
-        var (source, target) = await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
+        var (source, target) = await _away.RequireAsync(cancellationToken);
         var definition = source.Defined ?? throw _away.NotPrepared();
         RefuseOtherTarget(source, target);
-        var (sourceVersion, connections) = await _away.OnSourceAsync(c => LookAsync(c, isNext: false)).ConfigureAwait(false);
-        var (targetVersion, others) = await _away.OnTargetAsync(c => LookAsync(c, isNext: true)).ConfigureAwait(false);
+        var (sourceVersion, connections) = await _away.OnSourceAsync(c => LookAsync(c, isNext: false));
+        var (targetVersion, others) = await _away.OnTargetAsync(c => LookAsync(c, isNext: true));
         var way = Next(source);
 
         // A rollback that runs is agreed on in the target, which is in charge.
         var log = (target.Pointer == SwitchoverPointer.InProgress ? way : _away).Log;
-        var view = await SwitchoverReplay.ReadAsync(log, cancellationToken).ConfigureAwait(false);
+        var view = await SwitchoverReplay.ReadAsync(log, cancellationToken);
         var (words, progress) = SwitchoverStatusText.Parse(view.LastStatus);
-        var wayBack = await way.ReadLagAsync(source.RunId, definition, cancellationToken).ConfigureAwait(false);
+        var wayBack = await way.ReadLagAsync(source.RunId, definition, cancellationToken);
         var flow = wayBack is not null && (source.WasLeft || target.WasLeft) && !view.IsRunning
-            ? await WayBack.CheckFlowAsync(way, source.RunId!.Value, cancellationToken).ConfigureAwait(false)
+            ? await WayBack.CheckFlowAsync(way, source.RunId!.Value, cancellationToken)
             : null;
-        var stopped = view.IsRunning ? [] : await way.OnSourceAsync(c => ApplicationSubscriptions.DescribeAsync(c, cancellationToken)).ConfigureAwait(false);
+        var stopped = view.IsRunning ? [] : await way.OnSourceAsync(c => ApplicationSubscriptions.DescribeAsync(c, cancellationToken));
         return new SwitchoverStatus
         {
             SourceUri = ShownUris.Show(_away.From),
@@ -198,15 +198,15 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         };
 
         async Task<(string, List<ObservedConnection>)> LookAsync(NpgsqlConnection side, bool isNext) =>
-            (side.PostgreSqlVersion.ToString(2), await SwitchoverObjects.ReadConnectionsAsync(side, isNext, cancellationToken).ConfigureAwait(false));
+            (side.PostgreSqlVersion.ToString(2), await SwitchoverObjects.ReadConnectionsAsync(side, isNext, cancellationToken));
     }
 
     /// <summary>Calls off the run that the nodes have begun, a rollback too. Past the flip it does not listen any more.</summary>
     public async Task StopAsync(string why, CancellationToken cancellationToken)
     {
-        var (source, _) = await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
+        var (source, _) = await _away.RequireAsync(cancellationToken);
         var cancel = new SwitchoverMessage(Guid.NewGuid(), _node, SwitchoverMessageType.Cancel, Guid.Empty, SwitchoverMessageText.OfText(why));
-        await Next(source).Log.AppendAsync(cancel, cancellationToken).ConfigureAwait(false);
+        await Next(source).Log.AppendAsync(cancel, cancellationToken);
     }
 
     /// <summary>
@@ -216,7 +216,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
     /// <exception cref="PgClusterException"><see cref="Reason.StaleDatabase"/>: the pointer is flipped; the way back is a rollback.</exception>
     public async Task ResetAsync(CancellationToken cancellationToken)
     {
-        var (source, target) = await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
+        var (source, target) = await _away.RequireAsync(cancellationToken);
         if (source.WasLeft || target.WasLeft)
         {
             // A leader would say hello before it is refused, and the log would no longer say that the switchover is done.
@@ -225,21 +225,20 @@ internal sealed class SwitchoverClient : IAsyncDisposable
                 "the application was switched over already: Start-PgSwitchover -Rollback takes the way back, Complete-PgSwitchover ends it");
         }
 
-        var leader = _away.NewLeader(source, target);
-        await using (leader.ConfigureAwait(false))
+        await using (var leader = _away.NewLeader(source, target))
         {
-            await leader.ResetAsync(cancellationToken).ConfigureAwait(false);
+            await leader.ResetAsync(cancellationToken);
         }
 
-        await _away.Cleanup.AbandonAsync(source, cancellationToken).ConfigureAwait(false);
-        await _away.OnSourceAsync(c => SwitchoverObjects.DefineAsync(c, null, source.Definition, cancellationToken)).ConfigureAwait(false);
+        await _away.Cleanup.AbandonAsync(source, cancellationToken);
+        await _away.OnSourceAsync(c => SwitchoverObjects.DefineAsync(c, null, source.Definition, cancellationToken));
     }
 
     /// <summary>Ends the way back: nothing flows any more, and the old database stays as it is, refusing writes.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.SwitchoverNotReady"/>: the pointer is not flipped.</exception>
     public async Task<SwitchoverStatus> CompleteAsync(CancellationToken cancellationToken)
     {
-        var (source, target) = await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
+        var (source, target) = await _away.RequireAsync(cancellationToken);
         RefuseOtherTarget(source, target);
         var (old, taken) = source.WasLeft ? (source, _away) : (target, _home);
         if (!old.WasLeft || old.RunId is null || old.Defined is not { } definition)
@@ -249,17 +248,17 @@ internal sealed class SwitchoverClient : IAsyncDisposable
 
         await (old.IsOpenedEarly
             ? throw new PgClusterException(Reason.SwitchoverNotReady, BothTakeWrites)
-            : taken.Cleanup.CompleteAsync(old, definition, cancellationToken)).ConfigureAwait(false);
-        return await GetStatusAsync(cancellationToken).ConfigureAwait(false);
+            : taken.Cleanup.CompleteAsync(old, definition, cancellationToken));
+        return await GetStatusAsync(cancellationToken);
     }
 
     /// <summary>The message log, oldest first.</summary>
     /// <param name="after">Only rows behind this id.</param>
     public async Task<IReadOnlyList<SwitchoverLogEntry>> ReadLogAsync(long after, CancellationToken cancellationToken)
     {
-        await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
+        await _away.RequireAsync(cancellationToken);
         var entries = new List<SwitchoverLogEntry>();
-        while (await _away.Log.ReadAsync(after, cancellationToken).ConfigureAwait(false) is { Count: > 0 } messages)
+        while (await _away.Log.ReadAsync(after, cancellationToken) is { Count: > 0 } messages)
         {
             entries.AddRange(messages.Select(m => m.ToEntry()));
             after = messages[^1].Position;
@@ -271,8 +270,8 @@ internal sealed class SwitchoverClient : IAsyncDisposable
     /// <summary>Closes every connection.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _home.DisposeAsync().ConfigureAwait(false);
-        await _away.DisposeAsync().ConfigureAwait(false);
+        await _home.DisposeAsync();
+        await _away.DisposeAsync();
     }
 
     private static void Check(string name, string uri)
@@ -303,8 +302,8 @@ internal sealed class SwitchoverClient : IAsyncDisposable
     {
         try
         {
-            var source = await _away.ReadSourceAsync(cancellationToken).ConfigureAwait(false);
-            return _away.InterruptedIn(source) is { } run && await _away.LeadsToTargetAsync(run, cancellationToken).ConfigureAwait(false) ? run : null;
+            var source = await _away.ReadSourceAsync(cancellationToken);
+            return _away.InterruptedIn(source) is { } run && await _away.LeadsToTargetAsync(run, cancellationToken) ? run : null;
         }
         catch (PgClusterException)
         {
@@ -322,14 +321,14 @@ internal sealed class SwitchoverClient : IAsyncDisposable
 
         var options = definition.Options;
         var way = options.SourceUri == _away.From ? _away : _home;
-        var (from, to) = await way.RequireAsync(cancellationToken).ConfigureAwait(false);
-        var catalog = await CatalogReader.ReadAsync(way.Databases.Source, options, cancellationToken).ConfigureAwait(false);
-        var links = await way.LinksAsync(from, definition, cancellationToken).ConfigureAwait(false);
+        var (from, to) = await way.RequireAsync(cancellationToken);
+        var catalog = await CatalogReader.ReadAsync(way.Databases.Source, options, cancellationToken);
+        var links = await way.LinksAsync(from, definition, cancellationToken);
 
         // The redirect names the database that is not the cluster's own, whichever way the run goes.
         var route = cluster is null
             ? null
-            : await cluster.OpenRouteAsync(links.RunId, _away.Databases, actor, way.IsHome, cancellationToken).ConfigureAwait(false);
+            : await cluster.OpenRouteAsync(links.RunId, _away.Databases, actor, way.IsHome, cancellationToken);
         var site = new SwitchoverSite(way.Databases, catalog, definition with { Options = Redact(options), TargetId = to.DbId }, _limits, links.RunId, _time);
         var engine = way.NewEngine(definition.Engine, catalog, options, links, site);
         return new MoveParts(links.RunId, site, engine, way.NewLeader(from, to), route, cluster is null ? null : cluster.RecordAsync);
@@ -337,9 +336,9 @@ internal sealed class SwitchoverClient : IAsyncDisposable
 
     private async Task<(SwitchoverDefinition, Direction, IReadOnlyList<PreflightCheck>)> CheckAsync(SwitchoverOptions? options, CancellationToken cancellationToken)
     {
-        var interrupted = await ReadInterruptedAsync(cancellationToken).ConfigureAwait(false);
-        options = _away.WithUris(options ?? (await _away.RequireAsync(cancellationToken).ConfigureAwait(false)).Source.Defined?.Options ?? throw _away.NotPrepared());
-        var facts = await _away.ReadFactsAsync(options, cancellationToken).ConfigureAwait(false);
+        var interrupted = await ReadInterruptedAsync(cancellationToken);
+        options = _away.WithUris(options ?? (await _away.RequireAsync(cancellationToken)).Source.Defined?.Options ?? throw _away.NotPrepared());
+        var facts = await _away.ReadFactsAsync(options, cancellationToken);
         if (interrupted is not null && options.Engine is SwitchoverEngine.Auto)
         {
             // Its engine could be chosen then; what it has copied is not given up for the other one.
@@ -350,14 +349,14 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         facts = facts with { Resumes = new SwitchoverDefinition(options, options.Engine).GoesOnWith(interrupted) };
         var assessment = SwitchoverPreflight.Assess(facts, options);
         PreflightCheck[] tried = assessment.Ready && !(facts.Resumes && options.CopySchema)
-            ? [await SchemaTrial.RunAsync(_away.Databases, options, _time, cancellationToken).ConfigureAwait(false)]
+            ? [await SchemaTrial.RunAsync(_away.Databases, options, _time, cancellationToken)]
             : [];
         return (new SwitchoverDefinition(options, assessment.Engine), _away, [.. assessment.Checks, .. tried]);
     }
 
     private async Task<(SwitchoverDefinition, Direction, IReadOnlyList<PreflightCheck>)> CheckRollbackAsync(CancellationToken cancellationToken)
     {
-        var (source, target) = await _away.RequireAsync(cancellationToken).ConfigureAwait(false);
+        var (source, target) = await _away.RequireAsync(cancellationToken);
         var way = Next(source);
         var (old, now) = way.IsHome ? (source, target) : (target, source);
         var (from, to) = (way.Databases.SourceUri, way.Databases.TargetUri);
@@ -365,7 +364,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         long? lag = null;
         if (old.WasLeft && !now.WasLeft && old.RunId == now.RunId)
         {
-            lag = await way.ReadLagAsync(source.RunId, definition, cancellationToken).ConfigureAwait(false);
+            lag = await way.ReadLagAsync(source.RunId, definition, cancellationToken);
         }
 
         PreflightCheck[] checks =
@@ -376,10 +375,10 @@ internal sealed class SwitchoverClient : IAsyncDisposable
             lag is { } behind
                 ? new("WayBack", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{to} is {behind} behind {from} ({definition.Engine})"))
                 : new("WayBack", CheckStatus.Failed, $"nothing flows from {from} to {to}", "the way back ends with Complete-PgSwitchover; move the application by a switchover of its own", Reason.SwitchoverNotReady),
-            await way.IsRunningAsync(cancellationToken).ConfigureAwait(false)
+            await way.IsRunningAsync(cancellationToken)
                 ? new("SourceState", CheckStatus.Failed, $"another run holds its lock in {from}", "wait for it or stop it with Stop-PgSwitchover", Reason.LockHeld)
                 : new("SourceState", CheckStatus.Passed, "no switchover is under way"),
-            .. lag is null ? [] : await WayBack.CheckAsync(way, definition.Options, now.RunId!.Value, cancellationToken).ConfigureAwait(false),
+            .. lag is null ? [] : await WayBack.CheckAsync(way, definition.Options, now.RunId!.Value, cancellationToken),
         ];
         var options = way.WithUris(definition.Options) with
         {

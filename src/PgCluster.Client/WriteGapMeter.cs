@@ -22,7 +22,7 @@ internal sealed class WriteGapMeter : IAsyncDisposable
     /// <see cref="Reason.InvalidArgument"/>, <see cref="Reason.AccessDenied"/>, or <see cref="Reason.PostgresUnavailable"/> when the route takes no commit.
     /// </exception>
     public static async Task<WriteGapMeter> StartAsync(WriteGapOptions options, CancellationToken cancellationToken) =>
-        new(await WriteLoad.StartAsync(options, TimeProvider.System, cancellationToken).ConfigureAwait(false));
+        new(await WriteLoad.StartAsync(options, TimeProvider.System, cancellationToken));
 
     /// <summary>Lets the commits in flight end, reads every row back and reports. To be called once.</summary>
     /// <param name="cancellationToken">Ends the wait; nothing is known then.</param>

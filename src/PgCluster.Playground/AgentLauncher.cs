@@ -24,19 +24,19 @@ internal sealed class AgentLauncher(string? executable) : IPlaygroundLauncher
 
     public async Task LaunchAsync(PlaygroundRun run, CancellationToken cancellationToken)
     {
-        var (program, first) = await AgentProgram.PrepareAsync(_executable, run.Home.Account, run.Paths.Of("agent"), run.Time, cancellationToken).ConfigureAwait(false);
+        var (program, first) = await AgentProgram.PrepareAsync(_executable, run.Home.Account, run.Paths.Of("agent"), run.Time, cancellationToken);
         foreach (var server in run.State.Servers)
         {
             await run.StartAsync(
                 "agent-" + server.Name, run.Paths.Log(server.Name, "agent"), program,
-                [.. first, "supervise", "--config-file", run.Paths.Config, "--node", server.Name], cancellationToken).ConfigureAwait(false);
+                [.. first, "supervise", "--config-file", run.Paths.Config, "--node", server.Name], cancellationToken);
         }
 
         foreach (var pooler in run.State.Poolers)
         {
             await run.StartAsync(
                 "proxy-" + pooler.Name, run.Paths.Log(pooler.Name, "proxy"), program,
-                [.. first, "proxy", "--config-file", run.Paths.Config, "--pooler", pooler.Name], cancellationToken).ConfigureAwait(false);
+                [.. first, "proxy", "--config-file", run.Paths.Config, "--pooler", pooler.Name], cancellationToken);
         }
     }
 
@@ -44,7 +44,7 @@ internal sealed class AgentLauncher(string? executable) : IPlaygroundLauncher
     {
         foreach (var server in run.State.Servers)
         {
-            if (!await run.IsHealthyAsync(server.Host, server.HttpPort, cancellationToken).ConfigureAwait(false))
+            if (!await run.IsHealthyAsync(server.Host, server.HttpPort, cancellationToken))
             {
                 return $"the agent of {server.Name} to be healthy ({PlaygroundFiles.Address(PlaygroundFiles.Host, server.HttpPort)})";
             }
@@ -53,7 +53,7 @@ internal sealed class AgentLauncher(string? executable) : IPlaygroundLauncher
         foreach (var (name, port) in run.State.Servers.Select(server => (server.Name, server.AgentPort))
             .Concat(run.State.Poolers.Select(pooler => (pooler.Name, pooler.KeeperPort))))
         {
-            if (!await ListensAsync(port, cancellationToken).ConfigureAwait(false))
+            if (!await ListensAsync(port, cancellationToken))
             {
                 return string.Create(CultureInfo.InvariantCulture, $"{name} to serve on {PlaygroundFiles.Address(PlaygroundFiles.Host, port)}");
             }
@@ -67,7 +67,7 @@ internal sealed class AgentLauncher(string? executable) : IPlaygroundLauncher
         using var client = new TcpClient();
         try
         {
-            await client.ConnectAsync(PlaygroundFiles.Host, port, cancellationToken).ConfigureAwait(false);
+            await client.ConnectAsync(PlaygroundFiles.Host, port, cancellationToken);
             return true;
         }
         catch (SocketException)

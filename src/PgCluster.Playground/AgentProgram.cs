@@ -19,7 +19,7 @@ internal static class AgentProgram
     {
         executable = Path.GetFullPath(executable);
         MakeExecutable(executable);
-        var path = await MakeReadableAsync(executable, account, copy, time, cancellationToken).ConfigureAwait(false);
+        var path = await MakeReadableAsync(executable, account, copy, time, cancellationToken);
         return path.EndsWith(".dll", StringComparison.Ordinal) ? (FindDotnet(), [path]) : (path, []);
     }
 
@@ -72,7 +72,7 @@ internal static class AgentProgram
         }
 
         var isReadable = await ProgramRunner.RunAsync(
-            new ProgramCommand("test", ["-r", path]) { Account = account, WorkingDirectory = "/" }, CopyBudget, time, cancellationToken).ConfigureAwait(false);
+            new ProgramCommand("test", ["-r", path]) { Account = account, WorkingDirectory = "/" }, CopyBudget, time, cancellationToken);
         if (isReadable.ExitCode == 0)
         {
             return path;
@@ -81,7 +81,7 @@ internal static class AgentProgram
         // By way of a directory of root's own: in the user's, root would follow that user's links.
         // Not in TMPDIR, which may be closed to that user.
         var staged = (await ProgramRunner.RunCheckedAsync(
-            new ProgramCommand("mktemp", ["-d", "/tmp/pgcluster-agent-XXXXXXXX"]), Reason.PlaygroundFailed, CopyBudget, time, cancellationToken).ConfigureAwait(false)).Trim();
+            new ProgramCommand("mktemp", ["-d", "/tmp/pgcluster-agent-XXXXXXXX"]), Reason.PlaygroundFailed, CopyBudget, time, cancellationToken)).Trim();
         try
         {
             PrivateDirectory.Create(copy, account);
@@ -94,7 +94,7 @@ internal static class AgentProgram
                 new("cp", ["-rT", staged, copy]) { Account = account, WorkingDirectory = "/" },
             })
             {
-                await ProgramRunner.RunCheckedAsync(command, Reason.PlaygroundFailed, CopyBudget, time, cancellationToken).ConfigureAwait(false);
+                await ProgramRunner.RunCheckedAsync(command, Reason.PlaygroundFailed, CopyBudget, time, cancellationToken);
             }
         }
         finally

@@ -93,7 +93,7 @@ internal sealed class BaseDirectory(string? path, TimeProvider time)
             }
             catch (IOException) when (time.GetElapsedTime(began) < LockTimeout)
             {
-                await Task.Delay(LockPoll, time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(LockPoll, time, cancellationToken);
             }
             catch (IOException e)
             {

@@ -63,13 +63,13 @@ internal sealed class PlaygroundManager
         launcher.Validate();
         if (options.Manager == ClusterManager.Pacemaker)
         {
-            await PacemakerPlayground.ValidateAsync(States(), _time, cancellationToken).ConfigureAwait(false);
+            await PacemakerPlayground.ValidateAsync(States(), _time, cancellationToken);
         }
 
         _home.Prepare();
 
         using var ports = new LoopbackPorts();
-        var state = await ReserveAsync(options, ports, cancellationToken).ConfigureAwait(false);
+        var state = await ReserveAsync(options, ports, cancellationToken);
         using var run = new PlaygroundRun(state, _home, programs, _time);
         using var deadline = new TimeLimit(options.Budget, _time, cancellationToken);
         var steps = new Steps(progress);
@@ -77,8 +77,8 @@ internal sealed class PlaygroundManager
         {
             await (options.Manager == ClusterManager.Pacemaker
                 ? PacemakerPlayground.BringUpAsync(run, launcher, options, steps, deadline.Token)
-                : BringUpAsync(run, launcher, WithHandoff(run, options.Settings), steps, deadline.Token)).ConfigureAwait(false);
-            await run.SaveAsync(state => state with { Ready = true }, deadline.Token).ConfigureAwait(false);
+                : BringUpAsync(run, launcher, WithHandoff(run, options.Settings), steps, deadline.Token));
+            await run.SaveAsync(state => state with { Ready = true }, deadline.Token);
             return Describe(run.State);
         }
         catch (Exception e)
@@ -87,7 +87,7 @@ internal sealed class PlaygroundManager
             try
             {
                 // With a budget of its own: the caller's may be over.
-                await new PlaygroundRemoval(run.State, _home, _time).RunAsync(progress, CancellationToken.None).ConfigureAwait(false);
+                await new PlaygroundRemoval(run.State, _home, _time).RunAsync(progress, CancellationToken.None);
             }
             catch (PgClusterException left)
             {
@@ -140,33 +140,32 @@ internal sealed class PlaygroundManager
         }
 
         progress.Report("Starting etcd");
-        await StartEtcdAsync(run, cancellationToken).ConfigureAwait(false);
+        await StartEtcdAsync(run, cancellationToken);
 
         progress.Report("Making the data directories");
-        await MakeServersAsync(run, progress, cancellationToken).ConfigureAwait(false);
+        await MakeServersAsync(run, progress, cancellationToken);
 
         progress.Report("Starting the poolers");
         var config = PlaygroundFiles.With(settings, new ClusterConfig { Name = run.State.Name });
-        await StartPoolersAsync(run, config.Leader.Ttl, cancellationToken).ConfigureAwait(false);
+        await StartPoolersAsync(run, config.Leader.Ttl, cancellationToken);
 
         run.Write(run.Paths.Config, PlaygroundFiles.ClusterToml(run.State, run.Paths, run.Programs, settings));
         progress.Report("Waiting for etcd");
-        await run.WaitAsync(token => FindMissingEtcdAsync(run, token), cancellationToken).ConfigureAwait(false);
+        await run.WaitAsync(token => FindMissingEtcdAsync(run, token), cancellationToken);
 
         progress.Report("Starting the agents");
-        await launcher.LaunchAsync(run, cancellationToken).ConfigureAwait(false);
+        await launcher.LaunchAsync(run, cancellationToken);
         progress.Report("Waiting until everything answers");
-        await run.WaitAsync(token => launcher.FindMissingAsync(run, token), cancellationToken).ConfigureAwait(false);
-        var check = new ReadyCheck(run, launcher.StartsAgents && config.Rejoin.Slots);
-        await using (check.ConfigureAwait(false))
+        await run.WaitAsync(token => launcher.FindMissingAsync(run, token), cancellationToken);
+        await using (var check = new ReadyCheck(run, launcher.StartsAgents && config.Rejoin.Slots))
         {
-            await run.WaitAsync(check.FindMissingAsync, cancellationToken).ConfigureAwait(false);
+            await run.WaitAsync(check.FindMissingAsync, cancellationToken);
         }
     }
 
     private async Task<PlaygroundState> ReserveAsync(PlaygroundOptions options, LoopbackPorts ports, CancellationToken cancellationToken)
     {
-        using var held = await _home.LockAsync(".lock", cancellationToken).ConfigureAwait(false);
+        using var held = await _home.LockAsync(".lock", cancellationToken);
         var root = Path.Combine(_home.Root, options.Name);
         if (Directory.Exists(root))
         {
@@ -231,7 +230,7 @@ internal sealed class PlaygroundManager
             await run.StartAsync(
                 member.Name, run.Paths.Log(member.Name, "etcd"), run.Programs.Etcd,
                 EtcdArguments.Of(run.State.Etcd, member, Path.Combine(run.Paths.Of(member.Name), "data"), run.State.Id, run.State.Tls ? PlaygroundAccess.Certificates(run.Paths) : null),
-                cancellationToken).ConfigureAwait(false);
+                cancellationToken);
         }
     }
 
@@ -239,7 +238,7 @@ internal sealed class PlaygroundManager
     {
         foreach (var member in run.State.Etcd)
         {
-            if (!await run.IsHealthyAsync(member.Host, member.ClientPort, cancellationToken).ConfigureAwait(false))
+            if (!await run.IsHealthyAsync(member.Host, member.ClientPort, cancellationToken))
             {
                 return $"{member.Name} to have a leader";
             }
@@ -251,7 +250,7 @@ internal sealed class PlaygroundManager
     private async Task MakeServersAsync(PlaygroundRun run, Steps progress, CancellationToken cancellationToken)
     {
         var template = new ServerTemplate(_home, run.Programs, _time);
-        var source = await template.GetAsync(progress, cancellationToken).ConfigureAwait(false);
+        var source = await template.GetAsync(progress, cancellationToken);
         PrivateDirectory.Create(run.Paths.Sockets, _home.Account);
         foreach (var server in run.State.Servers)
         {
@@ -259,9 +258,9 @@ internal sealed class PlaygroundManager
         }
 
         var origin = run.Paths.Data(run.Primary.Name);
-        await template.CopyForAsync(run.State, source, origin, cancellationToken).ConfigureAwait(false);
-        await Task.WhenAll(run.State.Servers.Skip(1).Select(server => template.CopyAsync(origin, run.Paths.Data(server.Name), cancellationToken))).ConfigureAwait(false);
-        await Task.WhenAll(run.State.Servers.Select(MakeAsync)).ConfigureAwait(false);
+        await template.CopyForAsync(run.State, source, origin, cancellationToken);
+        await Task.WhenAll(run.State.Servers.Skip(1).Select(server => template.CopyAsync(origin, run.Paths.Data(server.Name), cancellationToken)));
+        await Task.WhenAll(run.State.Servers.Select(MakeAsync));
 
         async Task MakeAsync(PlaygroundState.Server server)
         {
@@ -269,11 +268,10 @@ internal sealed class PlaygroundManager
             run.Write(Path.Combine(data, "postgresql.conf"), PlaygroundFiles.PostgresConf(run.State, run.Paths, server));
             if (server != run.Primary)
             {
-                var standby = ReadyCheck.Open(run, server);
-                await using (standby.ConfigureAwait(false))
+                await using (var standby = ReadyCheck.Open(run, server))
                 {
                     await standby.PrepareStandbyAsync(
-                        new UpstreamAddress(run.Primary.Name, PlaygroundFiles.Host, run.Primary.Port), cancellationToken).ConfigureAwait(false);
+                        new UpstreamAddress(run.Primary.Name, PlaygroundFiles.Host, run.Primary.Port), cancellationToken);
                 }
             }
         }
@@ -281,7 +279,7 @@ internal sealed class PlaygroundManager
 
     private static async Task StartPoolersAsync(PlaygroundRun run, TimeSpan leaderTtl, CancellationToken cancellationToken)
     {
-        var version = await run.Programs.PgBouncerVersionAsync(run.Time, cancellationToken).ConfigureAwait(false);
+        var version = await run.Programs.PgBouncerVersionAsync(run.Time, cancellationToken);
         foreach (var pooler in run.State.Poolers)
         {
             var template = PlaygroundFiles.PoolerTemplate(run.State, run.Paths, pooler, leaderTtl, version);
@@ -290,7 +288,7 @@ internal sealed class PlaygroundManager
             run.Write(run.Paths.PoolerConfig(pooler.Name), PlaygroundFiles.Render(template, run.Primary));
             await run.StartAsync(
                 PoolerPrefix + pooler.Name, run.Paths.Log(pooler.Name, "pgbouncer"), run.Programs.PgBouncer,
-                [run.Paths.PoolerConfig(pooler.Name)], cancellationToken).ConfigureAwait(false);
+                [run.Paths.PoolerConfig(pooler.Name)], cancellationToken);
         }
     }
 

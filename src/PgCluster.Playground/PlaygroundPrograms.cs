@@ -32,8 +32,7 @@ internal sealed record PlaygroundPrograms(string PostgresBin, string Etcd, strin
     internal async Task<string> PgBouncerVersionAsync(TimeProvider time, CancellationToken cancellationToken)
     {
         var output = await ProgramRunner.RunCheckedAsync(
-            new ProgramCommand(PgBouncer, ["--version"]), Reason.MissingProgram, TimeSpan.FromSeconds(30), time, cancellationToken)
-            .ConfigureAwait(false);
+            new ProgramCommand(PgBouncer, ["--version"]), Reason.MissingProgram, TimeSpan.FromSeconds(30), time, cancellationToken);
         return output.Split('\n')[0].Split(' ')[^1];
     }
 

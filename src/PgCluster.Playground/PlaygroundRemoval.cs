@@ -22,28 +22,28 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
         if (state.Manager == ClusterManager.Pacemaker)
         {
             progress?.Report("Switching the hosts off");
-            await PacemakerPlayground.RemoveHostsAsync(_paths, time, cancellationToken).ConfigureAwait(false);
+            await PacemakerPlayground.RemoveHostsAsync(_paths, time, cancellationToken);
         }
 
         progress?.Report("Stopping agents, proxies and poolers");
         var etcd = state.Etcd.Select(member => member.Name).ToHashSet();
         await EndAsync(
-            FindStarted(name => !etcd.Contains(name)), "agents and poolers", cancellationToken, (UnixSignal.Terminate, Grace)).ConfigureAwait(false);
+            FindStarted(name => !etcd.Contains(name)), "agents and poolers", cancellationToken, (UnixSignal.Terminate, Grace));
 
         progress?.Report("Stopping PostgreSQL");
         var directories = state.Servers.Select(server => _paths.Data(server.Name)).Where(Directory.Exists).ToList();
         var files = directories.Select(PostmasterFile.Read).OfType<PostmasterFile>().ToList();
         await EndAsync(
-            FindPostmasters, "postmasters", cancellationToken, (UnixSignal.Interrupt, Grace), (UnixSignal.Quit, Grace)).ConfigureAwait(false);
+            FindPostmasters, "postmasters", cancellationToken, (UnixSignal.Interrupt, Grace), (UnixSignal.Quit, Grace));
 
         // Backends of a postmaster that was killed end by themselves, unless they are stopped or hang.
-        await EndAsync(FindBackends, "backends", cancellationToken, (UnixSignal.None, Grace)).ConfigureAwait(false);
+        await EndAsync(FindBackends, "backends", cancellationToken, (UnixSignal.None, Grace));
 
         progress?.Report("Stopping etcd");
-        await EndAsync(FindStarted(etcd.Contains), "etcd", cancellationToken, (UnixSignal.Terminate, Grace)).ConfigureAwait(false);
+        await EndAsync(FindStarted(etcd.Contains), "etcd", cancellationToken, (UnixSignal.Terminate, Grace));
 
         // Whatever was started and not yet written down when its creator was killed.
-        await EndAsync(FindMarked, "marked processes", cancellationToken).ConfigureAwait(false);
+        await EndAsync(FindMarked, "marked processes", cancellationToken);
         foreach (var file in files)
         {
             SharedMemory.RemoveAbandoned(file.SharedMemoryId, file.Pid);
@@ -54,8 +54,8 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
         // Its state goes last: without that file, what could not be deleted is no playground and still takes its name.
         await DeleteAsync(
             new("find", [_paths.Root, "-mindepth", "1", "-maxdepth", "1", "!", "-name", PlaygroundState.FileName, "-exec", "rm", "-rf", "{}", "+"]),
-            cancellationToken).ConfigureAwait(false);
-        await DeleteAsync(new("rm", ["-rf", _paths.Root]), cancellationToken).ConfigureAwait(false);
+            cancellationToken);
+        await DeleteAsync(new("rm", ["-rf", _paths.Root]), cancellationToken);
 
         IEnumerable<ProcessIdentity> FindPostmasters() =>
             directories.Select(DataDirectoryProcesses.FindPostmaster).OfType<ProcessIdentity>();
@@ -67,7 +67,7 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
     private async Task DeleteAsync(ProgramCommand command, CancellationToken cancellationToken)
     {
         var result = await ProgramRunner.RunAsync(
-            command with { Account = home.Account, WorkingDirectory = "/" }, DeleteBudget, time, cancellationToken).ConfigureAwait(false);
+            command with { Account = home.Account, WorkingDirectory = "/" }, DeleteBudget, time, cancellationToken);
         if (result.ExitCode != 0 && Directory.Exists(_paths.Root))
         {
             throw new PgClusterException(
@@ -105,7 +105,7 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
             var began = time.GetTimestamp();
             while (left.Count > 0 && time.GetElapsedTime(began) < wait)
             {
-                await Task.Delay(TimeSpan.FromMilliseconds(5), time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(TimeSpan.FromMilliseconds(5), time, cancellationToken);
                 left = Running();
 
                 // An agent may have started a server in the moment before it was killed.

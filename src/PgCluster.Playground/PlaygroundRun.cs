@@ -47,7 +47,7 @@ internal sealed class PlaygroundRun : IDisposable
     {
         using var process = await DetachedProcess.StartAsync(
             new ProgramCommand(program, arguments) { Account = Home.Account, WorkingDirectory = Paths.Root, Environment = _environment },
-            logFile, cancellationToken).ConfigureAwait(false);
+            logFile, cancellationToken);
         if (ProcessIdentity.Find(process.Id) is not { } identity)
         {
             throw Ended(name, logFile);
@@ -56,7 +56,7 @@ internal sealed class PlaygroundRun : IDisposable
         // Not with the caller's token: a process that runs has to be in the file.
         await SaveAsync(
             state => state with { Processes = [.. state.Processes, new(name, identity.Pid, identity.StartTicks, logFile)] },
-            CancellationToken.None).ConfigureAwait(false);
+            CancellationToken.None);
     }
 
     /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/> with the end of its log when a process that was started has ended.</exception>
@@ -73,7 +73,7 @@ internal sealed class PlaygroundRun : IDisposable
 
     internal async Task SaveAsync(Func<PlaygroundState, PlaygroundState> change, CancellationToken cancellationToken)
     {
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
             State = change(State);
@@ -95,7 +95,7 @@ internal sealed class PlaygroundRun : IDisposable
         using var client = new HttpClient(_http, disposeHandler: false) { Timeout = TimeSpan.FromSeconds(2) };
         try
         {
-            using var answer = await client.GetAsync(new Uri(PlaygroundFiles.Url(State.Tls, host, port) + "/health"), cancellationToken).ConfigureAwait(false);
+            using var answer = await client.GetAsync(new Uri(PlaygroundFiles.Url(State.Tls, host, port) + "/health"), cancellationToken);
             return answer.IsSuccessStatusCode;
         }
         catch (Exception e) when (e is HttpRequestException or TaskCanceledException && !cancellationToken.IsCancellationRequested)
@@ -109,11 +109,11 @@ internal sealed class PlaygroundRun : IDisposable
     /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/> when a process ends meanwhile.</exception>
     internal async Task WaitAsync(Func<CancellationToken, Task<string?>> findMissing, CancellationToken cancellationToken)
     {
-        while (await findMissing(cancellationToken).ConfigureAwait(false) is { } missing)
+        while (await findMissing(cancellationToken) is { } missing)
         {
             WaitsFor = "waiting for " + missing;
             ThrowIfAnyEnded();
-            await Task.Delay(TimeSpan.FromMilliseconds(10), Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(10), Time, cancellationToken);
         }
 
         WaitsFor = null;

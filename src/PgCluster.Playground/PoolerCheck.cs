@@ -11,7 +11,7 @@ internal sealed class PoolerCheck(PlaygroundRun run)
     {
         foreach (var pooler in run.State.Poolers)
         {
-            if (!_reached.Contains(pooler.Name) && await FindRefusalAsync(pooler, cancellationToken).ConfigureAwait(false) is { } refusal)
+            if (!_reached.Contains(pooler.Name) && await FindRefusalAsync(pooler, cancellationToken) is { } refusal)
             {
                 return $"pooler {pooler.Name} to lead to the primary ({refusal})";
             }
@@ -43,15 +43,13 @@ internal sealed class PoolerCheck(PlaygroundRun run)
 
         // Loading types takes longer than the question.
         builder.ConfigureTypeLoading(types => types.EnableTypeLoading(false));
-        var source = builder.Build();
-        await using (source.ConfigureAwait(false))
+        await using (var source = builder.Build())
         {
             try
             {
-                var command = source.CreateCommand("SELECT pg_is_in_recovery()");
-                await using (command.ConfigureAwait(false))
+                await using (var command = source.CreateCommand("SELECT pg_is_in_recovery()"))
                 {
-                    return await command.ExecuteScalarAsync(cancellationToken).ConfigureAwait(false) is false ? null : "it leads to a standby";
+                    return await command.ExecuteScalarAsync(cancellationToken) is false ? null : "it leads to a standby";
                 }
             }
             catch (Exception e) when (e is NpgsqlException or TimeoutException)

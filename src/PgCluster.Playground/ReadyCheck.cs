@@ -12,7 +12,7 @@ internal sealed class ReadyCheck(PlaygroundRun run, bool usesSlots) : IAsyncDisp
 
     internal async Task<string?> FindMissingAsync(CancellationToken cancellationToken)
     {
-        var status = await _primary.ProbeAsync(cancellationToken).ConfigureAwait(false);
+        var status = await _primary.ProbeAsync(cancellationToken);
         if (status is not { State: NodeState.Running, Role: NodeRole.Primary })
         {
             return $"{run.Primary.Name} to be the primary ({status.Evidence})";
@@ -35,7 +35,7 @@ internal sealed class ReadyCheck(PlaygroundRun run, bool usesSlots) : IAsyncDisp
             return "a standby to be synchronous";
         }
 
-        return await _poolers.FindMissingAsync(cancellationToken).ConfigureAwait(false);
+        return await _poolers.FindMissingAsync(cancellationToken);
     }
 
     public ValueTask DisposeAsync() => _primary.DisposeAsync();

@@ -24,7 +24,7 @@ internal sealed class ServerTemplate(BaseDirectory home, PlaygroundPrograms prog
     /// <summary>Path of the template; made when this version has none yet.</summary>
     internal async Task<string> GetAsync(IProgress<string>? progress, CancellationToken cancellationToken)
     {
-        var version = await RunAsync("postgres", ["--version"], null, cancellationToken).ConfigureAwait(false);
+        var version = await RunAsync("postgres", ["--version"], null, cancellationToken);
         var number = version.Split(' ', StringSplitOptions.RemoveEmptyEntries).First(word => char.IsAsciiDigit(word[0])).Trim();
         var path = Path.Combine(home.Root, string.Create(CultureInfo.InvariantCulture, $".template-{number}-{Generation}"));
         if (Directory.Exists(path))
@@ -32,7 +32,7 @@ internal sealed class ServerTemplate(BaseDirectory home, PlaygroundPrograms prog
             return path;
         }
 
-        using var held = await home.LockAsync(".template.lock", cancellationToken).ConfigureAwait(false);
+        using var held = await home.LockAsync(".template.lock", cancellationToken);
         if (Directory.Exists(path))
         {
             return path;
@@ -40,12 +40,12 @@ internal sealed class ServerTemplate(BaseDirectory home, PlaygroundPrograms prog
 
         progress?.Report($"Running initdb once for PostgreSQL {number}");
         var building = path + ".new";
-        await DeleteAsync(building, cancellationToken).ConfigureAwait(false);
+        await DeleteAsync(building, cancellationToken);
         await RunAsync(
             "initdb",
             ["-D", building, "-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale=C.UTF-8", "--no-sync", "--no-instructions"],
-            null, cancellationToken).ConfigureAwait(false);
-        await RunAsync("postgres", ["--single", "-D", building, "postgres"], Statements, cancellationToken).ConfigureAwait(false);
+            null, cancellationToken);
+        await RunAsync("postgres", ["--single", "-D", building, "postgres"], Statements, cancellationToken);
 
         // Only a finished one ever has the name that is looked for.
         Directory.Move(building, path);
@@ -55,23 +55,23 @@ internal sealed class ServerTemplate(BaseDirectory home, PlaygroundPrograms prog
     internal async Task CopyAsync(string template, string target, CancellationToken cancellationToken) =>
         await ProgramRunner.RunCheckedAsync(
             new ProgramCommand("cp", ["-a", "--reflink=auto", template, target]) { Account = home.Account },
-            Reason.PlaygroundFailed, Budget, time, cancellationToken).ConfigureAwait(false);
+            Reason.PlaygroundFailed, Budget, time, cancellationToken);
 
     /// <summary>A copy whose roles have a playground's passwords, and which asks for them: the origin of that playground's servers.</summary>
     internal async Task CopyForAsync(PlaygroundState state, string template, string target, CancellationToken cancellationToken)
     {
-        await CopyAsync(template, target, cancellationToken).ConfigureAwait(false);
+        await CopyAsync(template, target, cancellationToken);
         home.Write(Path.Combine(target, "pg_hba.conf"), PlaygroundAccess.HostAccess(state));
         if (state.Password is not null)
         {
-            await RunAsync("postgres", ["--single", "-F", "-D", target, "-c", "exit_on_error=on", "postgres"], PlaygroundAccess.Statements(state), cancellationToken).ConfigureAwait(false);
+            await RunAsync("postgres", ["--single", "-F", "-D", target, "-c", "exit_on_error=on", "postgres"], PlaygroundAccess.Statements(state), cancellationToken);
         }
     }
 
     internal async Task DeleteAsync(string path, CancellationToken cancellationToken) =>
         await ProgramRunner.RunCheckedAsync(
             new ProgramCommand("rm", ["-rf", path]) { Account = home.Account },
-            Reason.PlaygroundFailed, Budget, time, cancellationToken).ConfigureAwait(false);
+            Reason.PlaygroundFailed, Budget, time, cancellationToken);
 
     private Task<string> RunAsync(string program, IReadOnlyList<string> arguments, string? input, CancellationToken cancellationToken) =>
         ProgramRunner.RunCheckedAsync(

@@ -57,7 +57,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     {
         while (true)
         {
-            if (await TryAsync(call, budget).ConfigureAwait(false) is { } response)
+            if (await TryAsync(call, budget) is { } response)
             {
                 return response;
             }
@@ -69,9 +69,9 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     public async Task<T?> TryAsync<T>(Func<EtcdEndpoint, CallOptions, AsyncUnaryCall<T>> call, RequestBudget budget)
         where T : class
     {
-        var token = await GetTokenAsync(budget).ConfigureAwait(false);
+        var token = await GetTokenAsync(budget);
         var before = Revisions.Now;
-        var response = await TryAsync(call, token, authenticates: false, budget).ConfigureAwait(false);
+        var response = await TryAsync(call, token, authenticates: false, budget);
         if (((response as RangeResponse)?.Header ?? (response as TxnResponse)?.Header) is { Revision: > 0 } header)
         {
             Revisions.Observe(before, header.Revision);
@@ -83,7 +83,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     /// <summary>What a stream is opened with.</summary>
     public async Task<(Metadata Headers, string? Token)> PrepareStreamAsync(CancellationToken cancellationToken)
     {
-        var token = await GetTokenAsync(StartBudget(cancellationToken)).ConfigureAwait(false);
+        var token = await GetTokenAsync(StartBudget(cancellationToken));
         return (HeadersFor(token), token);
     }
 
@@ -102,7 +102,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     {
         try
         {
-            return await endpoint.GetStatusAsync(_token, timeout, cancellationToken).ConfigureAwait(false);
+            return await endpoint.GetStatusAsync(_token, timeout, cancellationToken);
         }
         catch (RpcException e) when (e.StatusCode is StatusCode.PermissionDenied or StatusCode.Unauthenticated or StatusCode.InvalidArgument)
         {
@@ -113,7 +113,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
     /// <summary>The error for a call that nobody answered in time.</summary>
     public async Task<PgClusterException> NoAnswerAsync(RequestBudget budget)
     {
-        var answers = await Task.WhenAll(_endpoints.Select(AskAsync)).ConfigureAwait(false);
+        var answers = await Task.WhenAll(_endpoints.Select(AskAsync));
         var answering = answers.Count(answer => answer.Leader is not null);
         var led = answers.Count(answer => answer.Leader > 0);
 
@@ -133,7 +133,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
             try
             {
                 // Calls are refused at once by a member without a leader, and that is the last that was heard.
-                var leader = (await GetStatusAsync(endpoint, Options.TryTimeout, budget.Caller).ConfigureAwait(false))?.Leader ?? (budget.LastFailure?.Status.Detail == EtcdErrors.NoLeader ? 0UL : 1);
+                var leader = (await GetStatusAsync(endpoint, Options.TryTimeout, budget.Caller))?.Leader ?? (budget.LastFailure?.Status.Detail == EtcdErrors.NoLeader ? 0UL : 1);
                 return (leader, $"{endpoint.Name} {(leader == 0 ? "knows no leader" : "answers and knows a leader")}");
             }
             catch (RpcException e)
@@ -187,13 +187,13 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         var timeout = budget.NextTry(authenticates ? 4 : 1);
         if (timeout <= TimeSpan.Zero)
         {
-            throw await NoAnswerAsync(budget).ConfigureAwait(false);
+            throw await NoAnswerAsync(budget);
         }
 
         var endpoint = Current;
         try
         {
-            var answer = await GrpcConnection.WithinAsync(timeout, Time, options => call(endpoint, options), HeadersFor(token), budget.Caller).ConfigureAwait(false);
+            var answer = await GrpcConnection.WithinAsync(timeout, Time, options => call(endpoint, options), HeadersFor(token), budget.Caller);
             endpoint.Heard();
             return answer;
         }
@@ -216,7 +216,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
                     MoveAwayFrom(endpoint);
                     if (pause > TimeSpan.Zero)
                     {
-                        await Task.Delay(pause, Time, budget.Caller).ConfigureAwait(false);
+                        await Task.Delay(pause, Time, budget.Caller);
                     }
 
                     return null;
@@ -233,10 +233,10 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
             return _token;
         }
 
-        await _authenticating.WaitAsync(budget.Caller).ConfigureAwait(false);
+        await _authenticating.WaitAsync(budget.Caller);
         try
         {
-            return _token ??= await AuthenticateAsync(budget).ConfigureAwait(false);
+            return _token ??= await AuthenticateAsync(budget);
         }
         finally
         {
@@ -251,7 +251,7 @@ internal sealed class EtcdClient(EtcdOptions options, TimeProvider time, ILogger
         {
             try
             {
-                if (await TryAsync((member, call) => member.Users.AuthenticateAsync(request, call), token: null, authenticates: true, budget).ConfigureAwait(false) is { } response)
+                if (await TryAsync((member, call) => member.Users.AuthenticateAsync(request, call), token: null, authenticates: true, budget) is { } response)
                 {
                     return response.Token;
                 }

@@ -65,7 +65,7 @@ internal sealed class EtcdEndpoint : IDisposable
                 probe = _probe = _probe.IsCompleted ? ProbeAsync() : _probe;
             }
 
-            await probe.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await probe.WaitAsync(cancellationToken);
         }
     }
 
@@ -80,7 +80,7 @@ internal sealed class EtcdEndpoint : IDisposable
         {
             if (!Interlocked.Exchange(ref _wasHeard, false))
             {
-                await GetStatusAsync(token: null, _interval / 2, CancellationToken.None).ConfigureAwait(false);
+                await GetStatusAsync(token: null, _interval / 2, CancellationToken.None);
             }
         }
         catch (RpcException e) when (e.StatusCode != StatusCode.DeadlineExceeded && !e.IsUnreachable())
@@ -88,6 +88,6 @@ internal sealed class EtcdEndpoint : IDisposable
             // Any answer proves life.
         }
 
-        await Task.Delay(_time.OnBeat(_interval), _time).ConfigureAwait(false);
+        await Task.Delay(_time.OnBeat(_interval), _time);
     }
 }

@@ -57,7 +57,7 @@ internal sealed class EtcdLease : IStoreLease
         long seconds;
         try
         {
-            seconds = (await client.CallAsync((member, call) => member.Leases.LeaseGrantAsync(request, call), budget).ConfigureAwait(false)).TTL;
+            seconds = (await client.CallAsync((member, call) => member.Leases.LeaseGrantAsync(request, call), budget)).TTL;
         }
         catch (PgClusterException e) when (e.InnerException is RpcException { StatusCode: StatusCode.FailedPrecondition }
                                            && budget.LastFailure is not null)
@@ -81,18 +81,18 @@ internal sealed class EtcdLease : IStoreLease
             return;
         }
 
-        await _stop.CancelAsync().ConfigureAwait(false);
-        await _pump.ConfigureAwait(false);
+        await _stop.CancelAsync();
+        await _pump;
         var alreadyLost = _lost.IsCancellationRequested;
 
         // Before the store lets others in, whoever still works under the lease has to know.
-        await _lost.CancelAsync().ConfigureAwait(false);
+        await _lost.CancelAsync();
         if (revoke && !alreadyLost)
         {
             try
             {
                 await _client.CallAsync(
-                    (member, call) => member.Leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = Id }, call), _client.StartBudget(CancellationToken.None)).ConfigureAwait(false);
+                    (member, call) => member.Leases.LeaseRevokeAsync(new LeaseRevokeRequest { ID = Id }, call), _client.StartBudget(CancellationToken.None));
             }
             catch (PgClusterException e) when (e.InnerException is RpcException { StatusCode: StatusCode.NotFound })
             {
@@ -136,7 +136,7 @@ internal sealed class EtcdLease : IStoreLease
                 var due = (_timeToLive / RenewalsInALife) - _client.Time.GetElapsedTime(_renewedAt);
                 if (due > TimeSpan.Zero && failures == 0 && !suspected)
                 {
-                    await Task.Delay(_client.Time.OnBeat(due), _client.Time, running.Token).ConfigureAwait(false);
+                    await Task.Delay(_client.Time.OnBeat(due), _client.Time, running.Token);
                 }
 
                 var endpoint = stream?.Endpoint ?? _client.Current;
@@ -145,7 +145,7 @@ internal sealed class EtcdLease : IStoreLease
                 {
                     if (stream is null)
                     {
-                        var (headers, newToken) = await _client.PrepareStreamAsync(running.Token).ConfigureAwait(false);
+                        var (headers, newToken) = await _client.PrepareStreamAsync(running.Token);
                         token = newToken;
                         endpoint = _client.Current;
                         var limit = new TimeLimit(Patience(failures), _client.Time, running.Token);
@@ -154,7 +154,7 @@ internal sealed class EtcdLease : IStoreLease
 
                     // Counted from when it was sent: the store may have counted from then on.
                     var sentAt = _client.Time.GetTimestamp();
-                    var granted = await stream.RenewAsync(Id, Patience(failures)).ConfigureAwait(false);
+                    var granted = await stream.RenewAsync(Id, Patience(failures));
                     if (granted > TimeSpan.Zero)
                     {
                         _timeToLive = granted;
@@ -169,14 +169,14 @@ internal sealed class EtcdLease : IStoreLease
                     if (suspected)
                     {
                         _gone = true;
-                        await _lost.CancelAsync().ConfigureAwait(false);
+                        await _lost.CancelAsync();
                         return;
                     }
 
                     // A leader that has just started may not have read its log up to our lease yet. After a linearizable read it has.
                     suspected = true;
                     await _client.ReadAsync(
-                        new RangeRequest { Key = _client.Keys.ToWire("/lease"), KeysOnly = true }, _client.StartBudget(running.Token)).ConfigureAwait(false);
+                        new RangeRequest { Key = _client.Keys.ToWire("/lease"), KeysOnly = true }, _client.StartBudget(running.Token));
                     continue;
                 }
                 catch (Exception e) when (!running.IsCancellationRequested)
@@ -197,7 +197,7 @@ internal sealed class EtcdLease : IStoreLease
 
                 if (++failures % _client.Endpoints.Count == 0)
                 {
-                    await Task.Delay(backoff.Next(), _client.Time, running.Token).ConfigureAwait(false);
+                    await Task.Delay(backoff.Next(), _client.Time, running.Token);
                 }
             }
         }
@@ -232,8 +232,8 @@ internal sealed class EtcdLease : IStoreLease
         public async Task<TimeSpan> RenewAsync(long id, TimeSpan patience)
         {
             limit.Restart(patience);
-            await _call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = id }, limit.Token).ConfigureAwait(false);
-            if (!await _call.ResponseStream.MoveNext(limit.Token).ConfigureAwait(false))
+            await _call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = id }, limit.Token);
+            if (!await _call.ResponseStream.MoveNext(limit.Token))
             {
                 throw new RpcException(new Status(StatusCode.Unavailable, "The member ended the stream."));
             }

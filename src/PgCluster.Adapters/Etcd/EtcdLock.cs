@@ -53,17 +53,17 @@ internal sealed class EtcdLock : IStoreLock
         }
 
         using var patience = new CancellationTokenSource(timeout, store.Client.Time);
-        var lease = await store.GrantAsync(timeToLive, cancellationToken).ConfigureAwait(false);
+        var lease = await store.GrantAsync(timeToLive, cancellationToken);
         try
         {
             var key = prefix + lease.Name;
-            var place = await QueueAsync(store.Client, key, holder, lease, cancellationToken).ConfigureAwait(false);
+            var place = await QueueAsync(store.Client, key, holder, lease, cancellationToken);
             using var waiting = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, lease.Lost, cancellationToken);
-            while (await FindPredecessorAsync(store.Client, prefix, key, place, cancellationToken).ConfigureAwait(false) is { } ahead)
+            while (await FindPredecessorAsync(store.Client, prefix, key, place, cancellationToken) is { } ahead)
             {
                 try
                 {
-                    await WaitForEndAsync(store, ahead, waiting.Token).ConfigureAwait(false);
+                    await WaitForEndAsync(store, ahead, waiting.Token);
                 }
                 catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
                 {
@@ -73,7 +73,7 @@ internal sealed class EtcdLock : IStoreLock
                     }
 
                     // It may have become free in the very last moment; else this is who has it.
-                    var owner = await store.GetLockAsync(prefix, cancellationToken).ConfigureAwait(false);
+                    var owner = await store.GetLockAsync(prefix, cancellationToken);
                     if (owner is not null && owner.CreateRevision < place)
                     {
                         throw Held(prefix, owner, timeout);
@@ -81,14 +81,14 @@ internal sealed class EtcdLock : IStoreLock
                 }
             }
 
-            var watch = await store.WatchAsync(key, isPrefix: false, place + 1, cancellationToken).ConfigureAwait(false);
+            var watch = await store.WatchAsync(key, isPrefix: false, place + 1, cancellationToken);
             EtcdLog.LockAcquired(store.Client.Log, key, holder.Name, holder.Purpose);
             return new EtcdLock(store, lease, key, place, watch);
         }
         catch
         {
             // Takes the place in the queue with it: the next one must not wait for somebody who has left.
-            await lease.DisposeAsync().ConfigureAwait(false);
+            await lease.DisposeAsync();
             throw;
         }
     }
@@ -100,12 +100,12 @@ internal sealed class EtcdLock : IStoreLock
             return;
         }
 
-        await _stop.CancelAsync().ConfigureAwait(false);
-        await _guard.ConfigureAwait(false);
-        await _watch.DisposeAsync().ConfigureAwait(false);
+        await _stop.CancelAsync();
+        await _guard;
+        await _watch.DisposeAsync();
 
         // Its revocation deletes the key, and only this key.
-        await _lease.DisposeAsync().ConfigureAwait(false);
+        await _lease.DisposeAsync();
         _lost.Dispose();
         _stop.Dispose();
     }
@@ -128,7 +128,7 @@ internal sealed class EtcdLock : IStoreLock
             RequestPut = new PutRequest { Key = wireKey, Value = ByteString.CopyFromUtf8(holder.ToJson(client.Time.GetUtcNow())), Lease = lease.Id },
         });
         request.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = wireKey } });
-        var response = await client.CommitAsync(request, client.StartBudget(cancellationToken)).ConfigureAwait(false);
+        var response = await client.CommitAsync(request, client.StartBudget(cancellationToken));
         return response.Succeeded ? response.Header.Revision : response.Responses[0].ResponseRange.Kvs[0].CreateRevision;
     }
 
@@ -152,7 +152,7 @@ internal sealed class EtcdLock : IStoreLock
             },
         });
         request.Success.Add(new RequestOp { RequestRange = new RangeRequest { Key = client.Keys.ToWire(key), KeysOnly = true } });
-        var response = await client.CommitAsync(request, client.StartBudget(cancellationToken)).ConfigureAwait(false);
+        var response = await client.CommitAsync(request, client.StartBudget(cancellationToken));
 
         // Whose key was taken away while it waited would otherwise find nobody before it, and think the lock its own.
         var own = response.Responses[1].ResponseRange.Kvs;
@@ -167,9 +167,8 @@ internal sealed class EtcdLock : IStoreLock
 
     private static async Task WaitForEndAsync(EtcdStore store, (string Key, long Revision) ahead, CancellationToken cancellationToken)
     {
-        var watch = await store.WatchAsync(ahead.Key, isPrefix: false, ahead.Revision + 1, cancellationToken).ConfigureAwait(false);
-        await using var closing = watch.ConfigureAwait(false);
-        await foreach (var change in watch.ReadAllAsync(cancellationToken).ConfigureAwait(false))
+        await using var watch = await store.WatchAsync(ahead.Key, isPrefix: false, ahead.Revision + 1, cancellationToken);
+        await foreach (var change in watch.ReadAllAsync(cancellationToken))
         {
             // After a gap the deletion may be in what is gone: the queue is read again.
             if (change is StoreEvent.Delete or StoreEvent.Gap)
@@ -197,9 +196,9 @@ internal sealed class EtcdLock : IStoreLock
     {
         try
         {
-            await foreach (var change in _watch.ReadAllAsync(_stop.Token).ConfigureAwait(false))
+            await foreach (var change in _watch.ReadAllAsync(_stop.Token))
             {
-                if (change is StoreEvent.Delete || (change is StoreEvent.Gap && !await IsStillOursAsync().ConfigureAwait(false)))
+                if (change is StoreEvent.Delete || (change is StoreEvent.Gap && !await IsStillOursAsync()))
                 {
                     break;
                 }
@@ -221,7 +220,7 @@ internal sealed class EtcdLock : IStoreLock
                 EtcdLog.LockLost(_store.Client.Log, Key);
             }
 
-            await _lost.CancelAsync().ConfigureAwait(false);
+            await _lost.CancelAsync();
         }
     }
 
@@ -231,7 +230,7 @@ internal sealed class EtcdLock : IStoreLock
         {
             try
             {
-                return await _store.GetAsync(Key, _stop.Token).ConfigureAwait(false) is { } entry && entry.CreateRevision == CreateRevision;
+                return await _store.GetAsync(Key, _stop.Token) is { } entry && entry.CreateRevision == CreateRevision;
             }
             catch (PgClusterException e) when (e.Reason is Reason.StoreUnavailable or Reason.NoQuorum)
             {

@@ -45,7 +45,7 @@ internal sealed class EtcdStore : IClusterStore
 
     public async Task<StoreEntry?> GetAsync(string key, CancellationToken cancellationToken)
     {
-        var response = await ReadAsync(new RangeRequest { Key = Client.Keys.ToWire(key) }, cancellationToken).ConfigureAwait(false);
+        var response = await ReadAsync(new RangeRequest { Key = Client.Keys.ToWire(key) }, cancellationToken);
         return response.Kvs.Count == 0 ? null : ToEntry(response.Kvs[0]);
     }
 
@@ -57,7 +57,7 @@ internal sealed class EtcdStore : IClusterStore
         while (true)
         {
             // Every page as of the first one's revision: a key that is written meanwhile is neither missed nor seen twice.
-            var response = await ReadAsync(new RangeRequest { Key = next, RangeEnd = end, Limit = Page, Revision = revision }, cancellationToken).ConfigureAwait(false);
+            var response = await ReadAsync(new RangeRequest { Key = next, RangeEnd = end, Limit = Page, Revision = revision }, cancellationToken);
             entries.AddRange(response.Kvs.Select(ToEntry));
             revision = revision == 0 ? response.Header.Revision : revision;
             if (!response.More)
@@ -72,27 +72,27 @@ internal sealed class EtcdStore : IClusterStore
     public async Task<IReadOnlyList<string>> ListSurplusAsync(string prefix, int keep, CancellationToken cancellationToken)
     {
         var (first, end) = Client.Keys.ToRange(prefix);
-        var response = await ReadAsync(new RangeRequest { Key = first, RangeEnd = end, Limit = MostSurplus, KeysOnly = true }, cancellationToken).ConfigureAwait(false);
+        var response = await ReadAsync(new RangeRequest { Key = first, RangeEnd = end, Limit = MostSurplus, KeysOnly = true }, cancellationToken);
         return [.. response.Kvs.Take((int)Math.Clamp(response.Count - keep, 0, MostSurplus)).Select(kv => Client.Keys.FromWire(kv.Key))];
     }
 
     /// <exception cref="PgClusterException"><see cref="Reason.LockLost"/>: the lease has ended. Otherwise as the port says.</exception>
     public async Task<long> PutAsync(string key, string value, IStoreLease? lease, CancellationToken cancellationToken)
     {
-        var write = await WriteAsync([new StoreOperation.Put(key, value, lease)], [], _ => true, cancellationToken).ConfigureAwait(false);
+        var write = await WriteAsync([new StoreOperation.Put(key, value, lease)], [], _ => true, cancellationToken);
         return write.After?[key].ModRevision ?? write.Revision;
     }
 
     public async Task<bool> DeleteAsync(string key, CancellationToken cancellationToken)
     {
-        var write = await WriteAsync([new StoreOperation.Delete(key)], [], keys => keys[key].Exists, cancellationToken).ConfigureAwait(false);
+        var write = await WriteAsync([new StoreOperation.Delete(key)], [], keys => keys[key].Exists, cancellationToken);
         return write.Written;
     }
 
     public async Task<long> CompareAndUpdateAsync(string key, string value, CancellationToken cancellationToken)
     {
         var write = await WriteAsync(
-            [new StoreOperation.Put(key, value)], [], keys => keys[key].Value != value, cancellationToken).ConfigureAwait(false);
+            [new StoreOperation.Put(key, value)], [], keys => keys[key].Value != value, cancellationToken);
         return write.After?[key].ModRevision ?? write.Revision;
     }
 
@@ -109,34 +109,33 @@ internal sealed class EtcdStore : IClusterStore
             throw new PgClusterException(Reason.InvalidArgument, "A transaction of the store needs at least one operation, and at most one for a key.");
         }
 
-        var write = await WriteAsync(operations, conditions, keys => keys.Satisfies(conditions), cancellationToken).ConfigureAwait(false);
+        var write = await WriteAsync(operations, conditions, keys => keys.Satisfies(conditions), cancellationToken);
         return new StoreCommit(write.Written, write.Revision);
     }
 
     public async Task<IStoreLease> GrantLeaseAsync(TimeSpan timeToLive, CancellationToken cancellationToken) =>
-        await GrantAsync(timeToLive, cancellationToken).ConfigureAwait(false);
+        await GrantAsync(timeToLive, cancellationToken);
 
     public async Task<IStoreWatch> WatchAsync(string key, bool isPrefix, long fromRevision, CancellationToken cancellationToken)
     {
         ObjectDisposedException.ThrowIf(_disposed != 0, this);
-        var watch = await EtcdWatch.OpenAsync(Client, key, isPrefix, fromRevision, ended => _open.TryRemove(ended, out _), cancellationToken)
-            .ConfigureAwait(false);
+        var watch = await EtcdWatch.OpenAsync(Client, key, isPrefix, fromRevision, ended => _open.TryRemove(ended, out _), cancellationToken);
         _open[watch] = 0;
         return watch;
     }
 
     public async Task<IStoreLock> AcquireLockAsync(
         string prefix, LockHolder holder, TimeSpan timeToLive, TimeSpan timeout, CancellationToken cancellationToken) =>
-        await EtcdLock.AcquireAsync(this, prefix, holder, timeToLive, timeout, cancellationToken).ConfigureAwait(false);
+        await EtcdLock.AcquireAsync(this, prefix, holder, timeToLive, timeout, cancellationToken);
 
     public async Task<StoreLockState?> GetLockAsync(string prefix, CancellationToken cancellationToken) =>
-        ToOwner(await ReadAsync(OldestOf(prefix), cancellationToken).ConfigureAwait(false));
+        ToOwner(await ReadAsync(OldestOf(prefix), cancellationToken));
 
     public async Task<StoreSnapshot> GetSnapshotAsync(IReadOnlyList<string> keys, string prefix, string lockPrefix, CancellationToken cancellationToken)
     {
         var (first, end) = Client.Keys.ToRange(prefix);
         RangeRequest[] ranges = [OldestOf(lockPrefix), new() { Key = first, RangeEnd = end }, .. keys.Select(key => new RangeRequest { Key = Client.Keys.ToWire(key) })];
-        var answers = await ReadTogetherAsync(ranges, cancellationToken).ConfigureAwait(false);
+        var answers = await ReadTogetherAsync(ranges, cancellationToken);
         _writer.Saw(keys, answers.SelectMany(answer => answer.Kvs));
         return new StoreSnapshot([.. answers.Skip(1).SelectMany(answer => answer.Kvs).Select(ToEntry)], ToOwner(answers[0]));
     }
@@ -147,11 +146,11 @@ internal sealed class EtcdStore : IClusterStore
         if (Client.Options.User is not null)
         {
             // It logs in, and members tell their state to users only.
-            await quorum.ConfigureAwait(false);
+            await quorum;
         }
 
-        var endpoints = await Task.WhenAll(Client.Endpoints.Select(endpoint => AskAsync(endpoint, cancellationToken))).ConfigureAwait(false);
-        var revision = await quorum.ConfigureAwait(false);
+        var endpoints = await Task.WhenAll(Client.Endpoints.Select(endpoint => AskAsync(endpoint, cancellationToken)));
+        var revision = await quorum;
         return new StoreHealth(revision > 0, revision, endpoints);
     }
 
@@ -163,7 +162,7 @@ internal sealed class EtcdStore : IClusterStore
             return;
         }
 
-        await Task.WhenAll(_open.Keys.Select(open => open.DisposeAsync().AsTask())).ConfigureAwait(false);
+        await Task.WhenAll(_open.Keys.Select(open => open.DisposeAsync().AsTask()));
         Client.Dispose();
     }
 
@@ -176,7 +175,7 @@ internal sealed class EtcdStore : IClusterStore
             throw new PgClusterException(Reason.InvalidArgument, "A lease must be longer than zero.");
         }
 
-        var lease = await EtcdLease.GrantAsync(Client, timeToLive, Forget, cancellationToken).ConfigureAwait(false);
+        var lease = await EtcdLease.GrantAsync(Client, timeToLive, Forget, cancellationToken);
         _ownLeases[lease.Id] = 0;
         _open[lease] = 0;
         return lease;
@@ -194,13 +193,13 @@ internal sealed class EtcdStore : IClusterStore
         try
         {
             var request = new TxnRequest { Success = { ranges.Select(range => new RequestOp { RequestRange = range }) } };
-            return [.. (await Client.CommitAsync(request, Client.StartBudget(cancellationToken)).ConfigureAwait(false)).Responses.Select(r => r.ResponseRange)];
+            return [.. (await Client.CommitAsync(request, Client.StartBudget(cancellationToken))).Responses.Select(r => r.ResponseRange)];
         }
         catch (PgClusterException e) when (e.Reason == Reason.StoreFull)
         {
             // An etcd beyond its quota may refuse every transaction, even one that only reads. It still answers ranges.
-            var revision = await ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
-            return await Task.WhenAll(ranges.Select(range => ReadAsync(new RangeRequest(range) { Revision = revision }, cancellationToken))).ConfigureAwait(false);
+            var revision = await ReadRevisionAsync(cancellationToken);
+            return await Task.WhenAll(ranges.Select(range => ReadAsync(new RangeRequest(range) { Revision = revision }, cancellationToken)));
         }
     }
 
@@ -234,7 +233,7 @@ internal sealed class EtcdStore : IClusterStore
 
     private async Task<long> ReadRevisionAsync(CancellationToken cancellationToken)
     {
-        var response = await ReadAsync(new RangeRequest { Key = Client.Keys.ToWire("/"), KeysOnly = true }, cancellationToken).ConfigureAwait(false);
+        var response = await ReadAsync(new RangeRequest { Key = Client.Keys.ToWire("/"), KeysOnly = true }, cancellationToken);
         return response.Header.Revision;
     }
 
@@ -242,7 +241,7 @@ internal sealed class EtcdStore : IClusterStore
     {
         try
         {
-            return await ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
+            return await ReadRevisionAsync(cancellationToken);
         }
         catch (PgClusterException e) when (e.Reason is Reason.StoreUnavailable or Reason.NoQuorum)
         {
@@ -254,7 +253,7 @@ internal sealed class EtcdStore : IClusterStore
     {
         try
         {
-            if (await Client.GetStatusAsync(endpoint, Client.Options.Timeout, cancellationToken).ConfigureAwait(false) is not { } status)
+            if (await Client.GetStatusAsync(endpoint, Client.Options.Timeout, cancellationToken) is not { } status)
             {
                 return new StoreEndpointHealth(endpoint.Name, true, false, "", "");
             }

@@ -64,36 +64,36 @@ internal sealed class EtcdWatch : IStoreWatch
         if (fromRevision <= 0)
         {
             // "From now on" by the word of one member could lie behind what was agreed already: this asks the quorum.
-            var now = await client.ReadAsync(new RangeRequest { Key = first, RangeEnd = end, Limit = 1, KeysOnly = true }, budget).ConfigureAwait(false);
+            var now = await client.ReadAsync(new RangeRequest { Key = first, RangeEnd = end, Limit = 1, KeysOnly = true }, budget);
             fromRevision = now.Header.Revision + 1;
         }
 
         var watch = new EtcdWatch(client, key, first, end, fromRevision, ended);
         try
         {
-            await watch._acknowledged.Task.WaitAsync(client.Options.Timeout, client.Time, cancellationToken).ConfigureAwait(false);
+            await watch._acknowledged.Task.WaitAsync(client.Options.Timeout, client.Time, cancellationToken);
             return watch;
         }
         catch (TimeoutException)
         {
-            await watch.DisposeAsync().ConfigureAwait(false);
+            await watch.DisposeAsync();
             if (watch._lastFailure is { } failure)
             {
                 budget.Failed(failure);
             }
 
-            throw await client.NoAnswerAsync(budget).ConfigureAwait(false);
+            throw await client.NoAnswerAsync(budget);
         }
         catch
         {
-            await watch.DisposeAsync().ConfigureAwait(false);
+            await watch.DisposeAsync();
             throw;
         }
     }
 
     public async IAsyncEnumerable<StoreEvent> ReadAllAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        await foreach (var batch in _buffer.Reader.ReadAllAsync(cancellationToken).ConfigureAwait(false))
+        await foreach (var batch in _buffer.Reader.ReadAllAsync(cancellationToken))
         {
             if (_buffer.Reader.Count <= Capacity / 2)
             {
@@ -114,8 +114,8 @@ internal sealed class EtcdWatch : IStoreWatch
             return;
         }
 
-        await _stop.CancelAsync().ConfigureAwait(false);
-        await _pump.ConfigureAwait(false);
+        await _stop.CancelAsync();
+        await _pump;
         _stop.Dispose();
         _ended(this);
     }
@@ -136,11 +136,11 @@ internal sealed class EtcdWatch : IStoreWatch
                 var openedAt = _client.Time.GetTimestamp();
                 try
                 {
-                    (var headers, token) = await _client.PrepareStreamAsync(_stop.Token).ConfigureAwait(false);
+                    (var headers, token) = await _client.PrepareStreamAsync(_stop.Token);
                     endpoint = _client.Current;
                     var patience = _client.Options.TryTimeout * Math.Pow(2, Math.Min(failures / _client.Endpoints.Count, 4));
                     using var limit = new TimeLimit(patience, _client.Time, _stop.Token);
-                    (var outcome, detail) = await FollowAsync(endpoint, headers, limit).ConfigureAwait(false);
+                    (var outcome, detail) = await FollowAsync(endpoint, headers, limit);
                     switch (outcome)
                     {
                         case StreamOutcome.Compacted or StreamOutcome.ReaderTooSlow or StreamOutcome.WentBack:
@@ -183,7 +183,7 @@ internal sealed class EtcdWatch : IStoreWatch
                 }
 
                 failures++;
-                await Task.Delay(backoff.Next(), _client.Time, _stop.Token).ConfigureAwait(false);
+                await Task.Delay(backoff.Next(), _client.Time, _stop.Token);
             }
         }
         catch (Exception) when (_stop.IsCancellationRequested)
@@ -224,8 +224,8 @@ internal sealed class EtcdWatch : IStoreWatch
         try
         {
             using var stream = endpoint.Watches.Watch(headers, cancellationToken: limit.Token);
-            await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, limit.Token).ConfigureAwait(false);
-            await foreach (var response in stream.ResponseStream.ReadAllAsync(limit.Token).ConfigureAwait(false))
+            await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, limit.Token);
+            await foreach (var response in stream.ResponseStream.ReadAllAsync(limit.Token))
             {
                 endpoint.Heard();
                 if (response.Canceled && response.CompactRevision == 0)
@@ -235,7 +235,7 @@ internal sealed class EtcdWatch : IStoreWatch
 
                 if (response.Created)
                 {
-                    if (await HasGoneBackAsync(response.Header.Revision).ConfigureAwait(false))
+                    if (await HasGoneBackAsync(response.Header.Revision))
                     {
                         return (StreamOutcome.WentBack, "");
                     }
@@ -269,7 +269,7 @@ internal sealed class EtcdWatch : IStoreWatch
         finally
         {
             limit.End();
-            await probing.ConfigureAwait(false);
+            await probing;
         }
 
         if (left is null)
@@ -280,8 +280,8 @@ internal sealed class EtcdWatch : IStoreWatch
         // The stream is given back while the reader catches up: etcd keeps the events, and need not keep them twice.
         EtcdLog.SlowReader(_client.Log, _name, left[0].Revision);
         _cursor.Resume();
-        await WaitForReaderAsync().ConfigureAwait(false);
-        await _buffer.Writer.WriteAsync(left, _stop.Token).ConfigureAwait(false);
+        await WaitForReaderAsync();
+        await _buffer.Writer.WriteAsync(left, _stop.Token);
         return (StreamOutcome.ReaderTooSlow, "");
     }
 
@@ -293,7 +293,7 @@ internal sealed class EtcdWatch : IStoreWatch
         {
             // The member may only be lagging: the quorum decides.
             var request = new RangeRequest { Key = _key, RangeEnd = _end, Limit = 1, KeysOnly = true };
-            await _client.ReadAsync(request, _client.StartBudget(_stop.Token)).ConfigureAwait(false);
+            await _client.ReadAsync(request, _client.StartBudget(_stop.Token));
         }
 
         var now = _client.Revisions.Now;
@@ -303,7 +303,7 @@ internal sealed class EtcdWatch : IStoreWatch
         }
 
         _generation = now.Generation;
-        await _buffer.Writer.WriteAsync([_cursor.GoBackTo(now.Revision)], _stop.Token).ConfigureAwait(false);
+        await _buffer.Writer.WriteAsync([_cursor.GoBackTo(now.Revision)], _stop.Token);
         return true;
     }
 
@@ -314,7 +314,7 @@ internal sealed class EtcdWatch : IStoreWatch
         if (_buffer.Reader.Count > Capacity / 2)
         {
             // Half of it, or each event read would cost a stream of its own.
-            await drained.Task.WaitAsync(_stop.Token).ConfigureAwait(false);
+            await drained.Task.WaitAsync(_stop.Token);
         }
 
         Volatile.Write(ref _drained, null);

@@ -59,7 +59,7 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
         string[] keys = [.. operations.Select(operation => operation.Key).Concat(conditions.Select(condition => condition.Key)).Distinct()];
 
         // Only etcd may say no.
-        var snapshot = _known.Take(keys) is { } known && wanted(known) ? known : await ReadAsync(keys, budget).ConfigureAwait(false);
+        var snapshot = _known.Take(keys) is { } known && wanted(known) ? known : await ReadAsync(keys, budget);
         KeySnapshot? doubt = null;
         while (true)
         {
@@ -92,12 +92,12 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
             }
 
             var request = Compose(keys, operations, snapshot);
-            var response = await client.TryAsync((member, call) => member.Keys.TxnAsync(request, call), budget).ConfigureAwait(false);
+            var response = await client.TryAsync((member, call) => member.Keys.TxnAsync(request, call), budget);
             if (response is null)
             {
                 doubt ??= snapshot;
                 budget.WriteInDoubt = true;
-                snapshot = await ReadAsync(keys, budget).ConfigureAwait(false);
+                snapshot = await ReadAsync(keys, budget);
             }
             else if (response.Succeeded)
             {
@@ -115,7 +115,7 @@ internal sealed class GuardedWriter(EtcdClient client, Func<long, bool> isOwnLea
     {
         var request = new TxnRequest();
         request.Success.Add(keys.Select(ToRange));
-        return ToSnapshot(keys, await client.CommitAsync(request, budget).ConfigureAwait(false));
+        return ToSnapshot(keys, await client.CommitAsync(request, budget));
     }
 
     private TxnRequest Compose(string[] keys, IReadOnlyList<StoreOperation> operations, KeySnapshot guards)

@@ -67,7 +67,7 @@ internal static class GrpcConnection
         {
             // The server is told too, by the clock that the channel reads.
             var deadline = TimeProvider.System.GetUtcNow().UtcDateTime + limit;
-            return await call(new CallOptions(headers, deadline, over.Token)).ConfigureAwait(false);
+            return await call(new CallOptions(headers, deadline, over.Token));
         }
         catch (RpcException) when (cancellationToken.IsCancellationRequested)
         {
@@ -85,7 +85,7 @@ internal static class GrpcConnection
         SslStream? secured = null;
         try
         {
-            await socket.ConnectAsync(context.DnsEndPoint, cancellationToken).ConfigureAwait(false);
+            await socket.ConnectAsync(context.DnsEndPoint, cancellationToken);
             var stream = new NetworkStream(socket, ownsSocket: true);
             if (ssl is null)
             {
@@ -94,7 +94,7 @@ internal static class GrpcConnection
 
             // The handler would keep its first certificate for good; it makes no handshake on a stream that has had one.
             secured = new SslStream(stream);
-            await secured.AuthenticateAsClientAsync(ssl.Current(), cancellationToken).ConfigureAwait(false);
+            await secured.AuthenticateAsClientAsync(ssl.Current(), cancellationToken);
             return secured;
         }
         catch

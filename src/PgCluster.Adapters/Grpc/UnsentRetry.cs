@@ -16,11 +16,11 @@ internal sealed class UnsentRetry(HttpMessageHandler connections) : DelegatingHa
         request.Content = message;
         try
         {
-            return await base.SendAsync(request, cancellationToken).ConfigureAwait(false);
+            return await base.SendAsync(request, cancellationToken);
         }
         catch (HttpRequestException e) when (!message.WasSent && e.InnerException is HttpProtocolException { ErrorCode: Http2NoError })
         {
-            return await base.SendAsync(request, cancellationToken).ConfigureAwait(false);
+            return await base.SendAsync(request, cancellationToken);
         }
     }
 

@@ -47,12 +47,12 @@ internal static class GuardLoop
                     return;
                 }
 
-                await KillAsync(dataDirectory, log, time).ConfigureAwait(false);
+                await KillAsync(dataDirectory, log, time);
 
                 // An agent of an earlier version would take the marked directory for a standby's.
                 if (path is not null && file.Deadline == deadline)
                 {
-                    await Task.WhenAny(new DataDirectory("", dataDirectory).TryMarkDeposedAsync(), Task.Delay(MarkBudget, time)).ConfigureAwait(false);
+                    await Task.WhenAny(new DataDirectory("", dataDirectory).TryMarkDeposedAsync(), Task.Delay(MarkBudget, time));
                 }
 
                 if (file.Deadline == deadline)
@@ -78,13 +78,13 @@ internal static class GuardLoop
     {
         // Nothing to say where the agent's own stop came first.
         var ran = DataDirectoryProcesses.FindAll(dataDirectory).Count > 0;
-        await DataDirectoryProcesses.KillAllAsync(dataDirectory, time, CancellationToken.None).ConfigureAwait(false);
+        await DataDirectoryProcesses.KillAllAsync(dataDirectory, time, CancellationToken.None);
         if (ran)
         {
             await log.WriteLineAsync(string.Create(
                 CultureInfo.InvariantCulture,
-                $"{time.GetUtcNow():O} pgcluster guard: killed PostgreSQL in {dataDirectory}: its agent has not renewed the leader's lease in time")).ConfigureAwait(false);
-            await log.FlushAsync().ConfigureAwait(false);
+                $"{time.GetUtcNow():O} pgcluster guard: killed PostgreSQL in {dataDirectory}: its agent has not renewed the leader's lease in time"));
+            await log.FlushAsync();
         }
     }
 }

@@ -84,7 +84,7 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
     {
         if (!_file.Guard.IsRunning)
         {
-            await StartAsync(cancellationToken).ConfigureAwait(false);
+            await StartAsync(cancellationToken);
         }
 
         var began = _time.GetTimestamp();
@@ -96,7 +96,7 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
                     Reason.NotSupportedHere, $"leader.watchdog is required, and {_file.WatchdogDevice} cannot be used, so this node must not lead; {_logFile} says why");
             }
 
-            await Task.Delay(Poll, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Poll, _time, cancellationToken);
         }
     }
 
@@ -114,7 +114,7 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
 
     private async Task StartAsync(CancellationToken cancellationToken)
     {
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
             if (_file.Guard.IsRunning || JoinGuardBeside())
@@ -127,7 +127,7 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
                 WorkingDirectory = "/",
                 Environment = new Dictionary<string, string?> { [GuardLoop.FileVariable] = _path },
             };
-            using var process = await DetachedProcess.StartAsync(command, _logFile, cancellationToken).ConfigureAwait(false);
+            using var process = await DetachedProcess.StartAsync(command, _logFile, cancellationToken);
             var began = _time.GetTimestamp();
             while (!_file.Guard.IsRunning)
             {
@@ -137,7 +137,7 @@ internal sealed partial class ProcessGuard : ILeaderGuard, IDisposable
                         Reason.MissingProgram, string.Create(CultureInfo.InvariantCulture, $"the guard of {_dataDirectory} did not start; {_logFile} says why"));
                 }
 
-                await Task.Delay(Poll, _time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(Poll, _time, cancellationToken);
             }
 
             LogStarted(_dataDirectory, _file.Guard.Pid);

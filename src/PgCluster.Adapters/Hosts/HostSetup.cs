@@ -25,19 +25,19 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
         var judged = new OperationPlan { Kind = "host-setup", Cluster = host.Config.Name, Node = host.Node.Name, Checks = [.. Check()] };
         if (judged.Refusal is null)
         {
-            await FindChangesAsync(OsAccount.Find("postgres")!, cancellationToken).ConfigureAwait(false);
+            await FindChangesAsync(OsAccount.Find("postgres")!, cancellationToken);
         }
 
         return MakePlan(judged, () => _changes.ForEach(change => Step(change.Name, change.Text, [host.Node.Name], StepTimeout, async token =>
         {
-            await change.Run(token).ConfigureAwait(false);
+            await change.Run(token);
             return "";
         })));
     }
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
-        var report = await base.RunStepsAsync(observer, cancellationToken).ConfigureAwait(false);
+        var report = await base.RunStepsAsync(observer, cancellationToken);
         return report with { Outcome = OutcomeAfter(report, _ => true) };
     }
 
@@ -118,12 +118,11 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
         if (host.Pooler is { } pooler && new PoolerFiles(host.Config, pooler, postgres) is { AreCreated: false } files)
         {
             // "PgBouncer 1.18.0", then its libraries.
-            var version = await ProgramRunner.RunCheckedAsync(new(PgBouncer, ["--version"]), Reason.MissingProgram, StepTimeout, Time, cancellationToken)
-                .ConfigureAwait(false);
+            var version = await ProgramRunner.RunCheckedAsync(new(PgBouncer, ["--version"]), Reason.MissingProgram, StepTimeout, Time, cancellationToken);
             Configure("pooler", "pgbouncer.service", files.Generate(version.Split(' ', '\n')[1]));
         }
 
-        var agent = await _systemd.ShowAsync(AgentUnit, cancellationToken).ConfigureAwait(false);
+        var agent = await _systemd.ShowAsync(AgentUnit, cancellationToken);
         HostFile?[] unitFiles =
         [
             HostFile.DropIn(AgentUnit, HostTexts.AgentUnit(host.Node)),
@@ -139,12 +138,12 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
         }
 
         if (DebianCluster.Find(host.Node.DataDirectory) is { } debian && new DebianStarter(debian, _systemd) is var starter
-            && await starter.IsArmedAsync(cancellationToken).ConfigureAwait(false))
+            && await starter.IsArmedAsync(cancellationToken))
         {
             _changes.Add(("disarm", $"mask {debian.Unit} and set its start.conf to manual; a running server keeps running", starter.DisarmAsync));
         }
 
-        var states = await Task.WhenAll(host.Units.Select(unit => _systemd.ShowAsync(unit, cancellationToken))).ConfigureAwait(false);
+        var states = await Task.WhenAll(host.Units.Select(unit => _systemd.ShowAsync(unit, cancellationToken)));
         if (_changes.Count > 0 || !states.All(state => state is { IsEnabled: true, IsActive: true }))
         {
             _changes.Add(("services", $"enable and start {string.Join(", ", host.Units)}", StartServicesAsync));
@@ -155,7 +154,7 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
     private void Configure(string step, string? stopFirst, IReadOnlyList<HostFile> files) =>
         _changes.Add((step, $"write {string.Join(", ", files.Select(file => file.Path))}", async token =>
         {
-            await (stopFirst is null ? Task.CompletedTask : _systemd.ChangeAsync(["stop", stopFirst], token)).ConfigureAwait(false);
+            await (stopFirst is null ? Task.CompletedTask : _systemd.ChangeAsync(["stop", stopFirst], token));
             foreach (var file in files)
             {
                 file.Write();
@@ -171,7 +170,7 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
         }
 
         // Both commands also reload systemd's configuration.
-        await _systemd.ChangeAsync(["unmask", .. host.Units], cancellationToken).ConfigureAwait(false);
-        await _systemd.ChangeAsync(["enable", "--now", .. host.Units], cancellationToken).ConfigureAwait(false);
+        await _systemd.ChangeAsync(["unmask", .. host.Units], cancellationToken);
+        await _systemd.ChangeAsync(["enable", "--now", .. host.Units], cancellationToken);
     }
 }

@@ -21,7 +21,7 @@ internal sealed class SshHost(SshTarget target, TimeProvider time)
         try
         {
             var askedAt = time.GetUtcNow();
-            var login = await SendAsync("sh", HostScripts.Login, SurveyTimeout, cancellationToken).ConfigureAwait(false);
+            var login = await SendAsync("sh", HostScripts.Login, SurveyTimeout, cancellationToken);
             if (login.ExitCode != 0)
             {
                 return login.ExitCode == SshFailure
@@ -29,7 +29,7 @@ internal sealed class SshHost(SshTarget target, TimeProvider time)
                     : new(target, login.Output, askedAt) { Unprivileged = Cause(login) };
             }
 
-            var survey = await SendAsync(AsRoot("sh -e"), Whole(HostScripts.Survey(paths)), SurveyTimeout, cancellationToken).ConfigureAwait(false);
+            var survey = await SendAsync(AsRoot("sh -e"), Whole(HostScripts.Survey(paths)), SurveyTimeout, cancellationToken);
             return new(target, login.Output + survey.Output, askedAt) { Unreachable = survey.ExitCode == 0 ? null : Cause(survey) };
         }
         catch (PgClusterException e) when (e.Reason == Reason.StepTimeout)
@@ -49,7 +49,7 @@ internal sealed class SshHost(SshTarget target, TimeProvider time)
 
     private async Task<string> RunCheckedAsync(string command, string input, CancellationToken cancellationToken)
     {
-        var result = await SendAsync(AsRoot(command), input, Unlimited, cancellationToken).ConfigureAwait(false);
+        var result = await SendAsync(AsRoot(command), input, Unlimited, cancellationToken);
         return result.ExitCode == 0
             ? result.Output
             : throw new PgClusterException(

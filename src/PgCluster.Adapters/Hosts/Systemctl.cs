@@ -13,7 +13,7 @@ internal sealed class Systemctl(TimeProvider time)
 
     public async Task<UnitState> ShowAsync(string unit, CancellationToken cancellationToken)
     {
-        var shown = (await ShowAsync("LoadState,ActiveState,UnitFileState", [unit], QueryTimeout, cancellationToken).ConfigureAwait(false))
+        var shown = (await ShowAsync("LoadState,ActiveState,UnitFileState", [unit], QueryTimeout, cancellationToken))
             .FirstOrDefault(new UnitProperties([]));
         return new(
             IsInstalled: shown["LoadState"] != "not-found",
@@ -26,7 +26,7 @@ internal sealed class Systemctl(TimeProvider time)
     /// <param name="properties">Their names, with commas between them.</param>
     public async Task<IReadOnlyList<UnitProperties>> ShowAsync(
         string properties, IEnumerable<string> units, TimeSpan timeout, CancellationToken cancellationToken) => UnitProperties.Parse(
-            await RunAsync(["show", $"--property={properties}", "--", .. units], timeout, cancellationToken).ConfigureAwait(false));
+            await RunAsync(["show", $"--property={properties}", "--", .. units], timeout, cancellationToken));
 
     /// <summary>Runs a command that changes units, and waits for its jobs.</summary>
     public Task ChangeAsync(string[] arguments, CancellationToken cancellationToken) => RunAsync(arguments, JobTimeout, cancellationToken);

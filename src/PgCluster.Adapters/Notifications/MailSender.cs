@@ -32,9 +32,9 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
             Timeout = System.Threading.Timeout.Infinite,
             LocalDomain = receiver.HeloName.Length > 0
                 ? receiver.HeloName
-                : await FindFullNameAsync(time, cancellationToken).ConfigureAwait(false),
+                : await FindFullNameAsync(time, cancellationToken),
         };
-        return await session.DeliverAsync(subject, body, cancellationToken).ConfigureAwait(false);
+        return await session.DeliverAsync(subject, body, cancellationToken);
     }
 
     protected override SslClientAuthenticationOptions GetSslClientAuthenticationOptions(
@@ -67,7 +67,7 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
             if (!name.Contains('.', StringComparison.Ordinal))
             {
                 var lookup = Dns.GetHostEntryAsync(name, cancellationToken);
-                name = (await lookup.WaitAsync(LookupLimit, time, cancellationToken).ConfigureAwait(false)).HostName;
+                name = (await lookup.WaitAsync(LookupLimit, time, cancellationToken)).HostName;
             }
 
             return name.Contains('.', StringComparison.Ordinal) && !name.StartsWith("localhost", StringComparison.Ordinal) ? name : null;
@@ -104,14 +104,14 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
             using var mail = Compose(subject, body);
             var security = receiver.UsesImplicitTls ? SecureSocketOptions.SslOnConnect
                 : receiver.Starttls ? SecureSocketOptions.StartTls : SecureSocketOptions.None;
-            await socket.ConnectAsync(server.Host, server.Port, cancellationToken).ConfigureAwait(false);
+            await socket.ConnectAsync(server.Host, server.Port, cancellationToken);
 
             // A host without a full name sends its address, as RFC 5321 asks. Strict servers refuse a short name.
             var local = ((IPEndPoint)socket.LocalEndPoint!).Address;
             LocalDomain ??= (local.IsIPv4MappedToIPv6 ? local.MapToIPv4() : local).ToString();
-            await ConnectAsync(socket, server.Host, server.Port, security, cancellationToken).ConfigureAwait(false);
-            await LogInAsync(cancellationToken).ConfigureAwait(false);
-            await SendAsync(mail, cancellationToken).ConfigureAwait(false);
+            await ConnectAsync(socket, server.Host, server.Port, security, cancellationToken);
+            await LogInAsync(cancellationToken);
+            await SendAsync(mail, cancellationToken);
         }
         catch (AuthenticationException e)
         {
@@ -174,7 +174,7 @@ internal sealed class MailSender(NotificationConfig receiver, Action sent) : Smt
             return;
         }
 
-        await AuthenticateAsync(receiver.User, SecretFile.ReadOrEmpty(receiver.PasswordFile), cancellationToken).ConfigureAwait(false);
+        await AuthenticateAsync(receiver.User, SecretFile.ReadOrEmpty(receiver.PasswordFile), cancellationToken);
     }
 
     private MimeMessage Compose(string subject, string body)

@@ -18,7 +18,7 @@ internal sealed class NotificationSender(TimeProvider time) : INotificationSende
                 NotificationType.Mail => MailSender.SendAsync(receiver, NotificationText.Title(happened), body, Sent, time, over.Token),
                 NotificationType.Program => RunAsync(receiver.Command, body, Sent, over.Token),
                 _ => WebhookSender.PostAsync(receiver, body, Sent, time, over.Token),
-            }).ConfigureAwait(false);
+            });
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -40,7 +40,7 @@ internal sealed class NotificationSender(TimeProvider time) : INotificationSende
     {
         var exit = ProgramExit.Start(new(command[0], [.. command.Skip(1)]) { Input = input }, cancellationToken);
         sent();
-        var code = await exit.ConfigureAwait(false);
+        var code = await exit;
         var error = $"{command[0]} ended with exit code {code}; run it as the agent's user to see why";
         return code switch
         {

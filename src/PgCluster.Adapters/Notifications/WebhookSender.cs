@@ -40,7 +40,7 @@ internal static class WebhookSender
 
         try
         {
-            using var answer = await http.SendAsync(request, cancellationToken).ConfigureAwait(false);
+            using var answer = await http.SendAsync(request, cancellationToken);
             return Classify(answer, file, time);
         }
         catch (HttpRequestException e)

@@ -18,10 +18,10 @@ internal sealed partial class PacemakerTools
         var told = Channel.CreateUnbounded<string>();
         var started = new TaskCompletionSource<OsProcess>(TaskCreationOptions.RunContinuationsAsynchronously);
         new Thread(() => Listen(started, told.Writer)) { IsBackground = true, Name = "crm_mon" }.Start();
-        using var monitor = await started.Task.ConfigureAwait(false);
+        using var monitor = await started.Task;
         try
         {
-            await foreach (var what in told.Reader.ReadAllAsync(cancellationToken).ConfigureAwait(false))
+            await foreach (var what in told.Reader.ReadAllAsync(cancellationToken))
             {
                 yield return what;
             }

@@ -27,7 +27,7 @@ internal sealed partial class PacemakerTools : IPacemaker
     public PacemakerTools(PacemakerConfig options, TimeProvider time, string directory = "") => (_options, _time, _directory) = (options, time, directory);
 
     public async Task<Cib> ReadAsync(CancellationToken cancellationToken) =>
-        Cib.Parse(await QueryAsync("cibadmin", ["--query", "--local"], cancellationToken).ConfigureAwait(false));
+        Cib.Parse(await QueryAsync("cibadmin", ["--query", "--local"], cancellationToken));
 
     public async Task<string> GetAddressAsync(string nodeId, CancellationToken cancellationToken)
     {
@@ -38,7 +38,7 @@ internal sealed partial class PacemakerTools : IPacemaker
         }
 
         // Up to Corosync 3.0 it says nothing of a node that it does not know, and calls that a success.
-        return (await QueryAsync("corosync-cfgtool", ["-a", id], cancellationToken).ConfigureAwait(false)).Trim().Split([' ', '\n'], 2)[0] is { Length: > 0 } address
+        return (await QueryAsync("corosync-cfgtool", ["-a", id], cancellationToken)).Trim().Split([' ', '\n'], 2)[0] is { Length: > 0 } address
             ? address
             : throw new PgClusterException(Reason.PacemakerUnavailable, $"corosync knows no address of node {id}: name the node in [[nodes]], or see corosync-cfgtool -s");
     }
@@ -57,9 +57,9 @@ internal sealed partial class PacemakerTools : IPacemaker
         var copy = Path.GetTempFileName();
         try
         {
-            await File.WriteAllTextAsync(copy, await QueryAsync("cibadmin", ["--query", "--local"], cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
-            await MoveAsync(["--resource", group, "--node", node], new Dictionary<string, string?> { ["CIB_file"] = copy }, cancellationToken).ConfigureAwait(false);
-            return TransitionSummary.Read(await QueryAsync("crm_simulate", ["--simulate", "--xml-file", copy], cancellationToken).ConfigureAwait(false));
+            await File.WriteAllTextAsync(copy, await QueryAsync("cibadmin", ["--query", "--local"], cancellationToken), cancellationToken);
+            await MoveAsync(["--resource", group, "--node", node], new Dictionary<string, string?> { ["CIB_file"] = copy }, cancellationToken);
+            return TransitionSummary.Read(await QueryAsync("crm_simulate", ["--simulate", "--xml-file", copy], cancellationToken));
         }
         finally
         {
@@ -94,27 +94,27 @@ internal sealed partial class PacemakerTools : IPacemaker
     /// <summary>Versions before 2.1 call the promoted role master, and later ones do not know that word any more.</summary>
     private async Task MoveAsync(string[] what, Dictionary<string, string?> environment, CancellationToken cancellationToken)
     {
-        var result = await RunAsync("crm_resource", ["--move", "--promoted", .. what], environment, _options.CommandTimeout, cancellationToken).ConfigureAwait(false);
+        var result = await RunAsync("crm_resource", ["--move", "--promoted", .. what], environment, _options.CommandTimeout, cancellationToken);
         if (result.ExitCode == Usage)
         {
-            result = await RunAsync("crm_resource", ["--move", "--master", .. what], environment, _options.CommandTimeout, cancellationToken).ConfigureAwait(false);
+            result = await RunAsync("crm_resource", ["--move", "--master", .. what], environment, _options.CommandTimeout, cancellationToken);
         }
 
         Check("crm_resource", result);
     }
 
     private async Task<string> QueryAsync(string tool, IReadOnlyList<string> arguments, CancellationToken cancellationToken) =>
-        Check(tool, await RunAsync(tool, arguments, new Dictionary<string, string?>(), _options.QueryTimeout, cancellationToken).ConfigureAwait(false));
+        Check(tool, await RunAsync(tool, arguments, new Dictionary<string, string?>(), _options.QueryTimeout, cancellationToken));
 
     private async Task OrderAsync(string tool, IReadOnlyList<string> arguments, CancellationToken cancellationToken) =>
-        Check(tool, await RunAsync(tool, arguments, new Dictionary<string, string?>(), _options.CommandTimeout, cancellationToken).ConfigureAwait(false));
+        Check(tool, await RunAsync(tool, arguments, new Dictionary<string, string?>(), _options.CommandTimeout, cancellationToken));
 
     private async Task<ProgramResult> RunAsync(
         string tool, IReadOnlyList<string> arguments, Dictionary<string, string?> environment, TimeSpan timeout, CancellationToken cancellationToken)
     {
         try
         {
-            return await ProgramRunner.RunAsync(new ProgramCommand(Path.Combine(_directory, tool), arguments) { Environment = environment }, timeout, _time, cancellationToken).ConfigureAwait(false);
+            return await ProgramRunner.RunAsync(new ProgramCommand(Path.Combine(_directory, tool), arguments) { Environment = environment }, timeout, _time, cancellationToken);
         }
         catch (PgClusterException e) when (e.Reason == Reason.StepTimeout)
         {

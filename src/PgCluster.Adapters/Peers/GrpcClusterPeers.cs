@@ -48,13 +48,13 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
         using var client = new TcpClient();
         try
         {
-            await client.ConnectAsync(host, port, budget.Token).ConfigureAwait(false);
+            await client.ConnectAsync(host, port, budget.Token);
 
             // A GSSENCRequest: every PostgreSQL answers it with one byte before any login, also one that is starting up.
             // After an SSLRequest, a server with ssl = on would log the closed connection.
             var stream = client.GetStream();
-            await stream.WriteAsync(new byte[] { 0, 0, 0, 8, 0x04, 0xD2, 0x16, 0x30 }, budget.Token).ConfigureAwait(false);
-            return await stream.ReadAsync(new byte[1], budget.Token).ConfigureAwait(false) == 1;
+            await stream.WriteAsync(new byte[] { 0, 0, 0, 8, 0x04, 0xD2, 0x16, 0x30 }, budget.Token);
+            return await stream.ReadAsync(new byte[1], budget.Token) == 1;
         }
         catch (Exception e) when (e is SocketException or IOException or OperationCanceledException)
         {

@@ -10,25 +10,25 @@ namespace PgCluster.Adapters.Peers;
 internal sealed class GrpcDiagnostics(string who, Diagnostics.DiagnosticsClient client, TimeSpan budget, TimeProvider time)
 {
     public async Task<IEnumerable<CertificateExpiry>> GetCertificatesAsync(CancellationToken cancellationToken) =>
-        (await AskAsync(call => client.GetCertificatesAsync(new(), call), cancellationToken).ConfigureAwait(false))
+        (await AskAsync(call => client.GetCertificatesAsync(new(), call), cancellationToken))
         .Files.Select(f => new CertificateExpiry(f.Option, DateTimeOffset.FromUnixTimeMilliseconds(f.ExpiresUnixMs), f.Problem));
 
     public async Task<(IEnumerable<LogLine> Lines, IEnumerable<string> Notes)> GetLogAsync(LogSource source, DateTimeOffset since, DateTimeOffset until, CancellationToken cancellationToken)
     {
         var request = new GetLogRequest { SinceUnixMs = since.ToUnixTimeMilliseconds(), UntilUnixMs = until.ToUnixTimeMilliseconds(), OfPostgres = source == LogSource.Postgres };
-        var answer = await AskAsync(call => client.GetLogAsync(request, call), cancellationToken).ConfigureAwait(false);
+        var answer = await AskAsync(call => client.GetLogAsync(request, call), cancellationToken);
         return (answer.Lines.Select(line => new LogLine(DateTimeOffset.FromUnixTimeMilliseconds(line.UnixMs), line.Level, line.Message)), answer.Notes);
     }
 
     /// <summary>Why the receiver did not take the message; null when it did.</summary>
     public async Task<string?> TestNotificationAsync(string receiver, CancellationToken cancellationToken) =>
-        (await AskAsync(call => client.TestNotificationAsync(new() { Name = receiver }, call), cancellationToken).ConfigureAwait(false)).Error is { Length: > 0 } error ? error : null;
+        (await AskAsync(call => client.TestNotificationAsync(new() { Name = receiver }, call), cancellationToken)).Error is { Length: > 0 } error ? error : null;
 
     private async Task<T> AskAsync<T>(Func<CallOptions, AsyncUnaryCall<T>> call, CancellationToken cancellationToken)
     {
         try
         {
-            return await GrpcConnection.WithinAsync(budget, time, call, null, cancellationToken).ConfigureAwait(false);
+            return await GrpcConnection.WithinAsync(budget, time, call, null, cancellationToken);
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {

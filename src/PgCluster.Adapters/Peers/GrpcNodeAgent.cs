@@ -12,13 +12,13 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
 {
     public async Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken)
     {
-        var answer = await agent.GetStatusAsync(new GetStatusRequest(), cancellationToken: cancellationToken).ConfigureAwait(false);
+        var answer = await agent.GetStatusAsync(new GetStatusRequest(), cancellationToken: cancellationToken);
         return Read(answer.StatusJson);
     }
 
     public async Task<NodeReport> VoteAsync(CancellationToken cancellationToken)
     {
-        var answer = await agent.VoteAsync(new VoteRequest(), cancellationToken: cancellationToken).ConfigureAwait(false);
+        var answer = await agent.VoteAsync(new VoteRequest(), cancellationToken: cancellationToken);
         return Read(answer.StatusJson);
     }
 
@@ -28,20 +28,20 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
     public async Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken)
     {
         var request = new GetOpenTransactionsRequest { OlderThanMs = (long)olderThan.TotalMilliseconds };
-        var answer = await agent.GetOpenTransactionsAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false);
+        var answer = await agent.GetOpenTransactionsAsync(request, cancellationToken: cancellationToken);
         return [.. answer.Transactions.Select(t => PeerMessages.FromWire(name, t))];
     }
 
     public async Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken)
     {
-        var answer = await agent.GetUnloggedTablesAsync(new(), cancellationToken: cancellationToken).ConfigureAwait(false);
+        var answer = await agent.GetUnloggedTablesAsync(new(), cancellationToken: cancellationToken);
         return new(answer.Tables, answer.UnreadDatabases);
     }
 
     public async Task<NodeInspection> InspectServerAsync(IReadOnlyList<string> upstreams, CancellationToken cancellationToken)
     {
         var request = new InspectServerRequest { Upstreams = { upstreams } };
-        var answer = await agent.InspectServerAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false);
+        var answer = await agent.InspectServerAsync(request, cancellationToken: cancellationToken);
         return EngineJson.Read(answer.InspectionJson, EngineJson.Default.NodeInspection)
             ?? throw new PgClusterException(Reason.AgentUnreachable, $"the agent of {name} sent an inspection that cannot be read");
     }
@@ -49,7 +49,7 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
     public async Task<int> TerminateSessionsAsync(OperationToken operation, IReadOnlyList<int> pids, CancellationToken cancellationToken)
     {
         var request = new TerminateSessionsRequest { Operation = PeerMessages.ToWire(operation), Pids = { pids } };
-        return (await agent.TerminateSessionsAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false)).Terminated;
+        return (await agent.TerminateSessionsAsync(request, cancellationToken: cancellationToken)).Terminated;
     }
 
     public Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken) =>
@@ -58,7 +58,7 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
     public async Task<PostgresShutdown> StopPrimaryAsync(OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken)
     {
         var request = new StopPrimaryRequest { Operation = PeerMessages.ToWire(operation), Target = target, ExpiryMs = (long)expiry.TotalMilliseconds };
-        var answer = await agent.StopPrimaryAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false);
+        var answer = await agent.StopPrimaryAsync(request, cancellationToken: cancellationToken);
         return new PostgresShutdown(answer.Clean, new Lsn(answer.CheckpointLsn), answer.Timeline);
     }
 
@@ -66,11 +66,11 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
         agent.RestartPrimaryAsync(new RestartPrimaryRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken).ResponseAsync;
 
     public async Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) =>
-        new((await agent.WaitForReplayAsync(new WaitForReplayRequest { Lsn = lsn.Value }, cancellationToken: cancellationToken).ConfigureAwait(false)).ReplayedLsn);
+        new((await agent.WaitForReplayAsync(new WaitForReplayRequest { Lsn = lsn.Value }, cancellationToken: cancellationToken)).ReplayedLsn);
 
     public async Task<Promotion> PromoteAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        var answer = await agent.PromoteAsync(new PromoteRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken).ConfigureAwait(false);
+        var answer = await agent.PromoteAsync(new PromoteRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken);
         return PeerMessages.FromWire(answer);
     }
 
@@ -86,7 +86,7 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
 
     public async Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken)
     {
-        var answer = await agent.SurveyAsync(new SurveyRequest { Others = { others.Select(PeerMessages.ToWire) } }, cancellationToken: cancellationToken).ConfigureAwait(false);
+        var answer = await agent.SurveyAsync(new SurveyRequest { Others = { others.Select(PeerMessages.ToWire) } }, cancellationToken: cancellationToken);
         return NodeSurvey.FromJson(answer.SurveyJson)
             ?? throw new PgClusterException(Reason.AgentUnreachable, $"the agent of {name} answers in a form this version does not read") { Target = name };
     }
@@ -98,7 +98,7 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
     public async Task<string> MakeServerAsync(OperationToken operation, string locale, string encoding, CancellationToken cancellationToken)
     {
         var request = new MakeServerRequest { Operation = PeerMessages.ToWire(operation), Locale = locale, Encoding = encoding };
-        return (await agent.MakeServerAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false)).SystemIdentifier;
+        return (await agent.MakeServerAsync(request, cancellationToken: cancellationToken)).SystemIdentifier;
     }
 
     public Task BeginServerAsync(OperationToken operation, CancellationToken cancellationToken) =>
@@ -107,31 +107,31 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
     public async Task<bool> DiscardServerAsync(OperationToken operation, CancellationToken cancellationToken)
     {
         var request = new DiscardServerRequest { Operation = PeerMessages.ToWire(operation) };
-        return (await agent.DiscardServerAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false)).Discarded;
+        return (await agent.DiscardServerAsync(request, cancellationToken: cancellationToken)).Discarded;
     }
 
     public async Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         var request = new InspectRejoinRequest { UpstreamName = upstream.Name, UpstreamHost = upstream.Host, UpstreamPort = upstream.Port };
-        return PeerMessages.FromWire(name, await agent.InspectRejoinAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false));
+        return PeerMessages.FromWire(name, await agent.InspectRejoinAsync(request, cancellationToken: cancellationToken));
     }
 
     public async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken) =>
-        PeerMessages.FromWire(await agent.RejoinAsync(PeerMessages.ToWire(operation, upstream, order), cancellationToken: cancellationToken).ConfigureAwait(false));
+        PeerMessages.FromWire(await agent.RejoinAsync(PeerMessages.ToWire(operation, upstream, order), cancellationToken: cancellationToken));
 
     public Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken) =>
         agent.RestartServerAsync(new RestartServerRequest { Operation = PeerMessages.ToWire(operation) }, cancellationToken: cancellationToken).ResponseAsync;
 
     public async Task<IReadOnlyList<PgCluster.ClientSession>> GetSessionsAsync(CancellationToken cancellationToken)
     {
-        var answer = await agent.GetSessionsAsync(new GetSessionsRequest(), cancellationToken: cancellationToken).ConfigureAwait(false);
+        var answer = await agent.GetSessionsAsync(new GetSessionsRequest(), cancellationToken: cancellationToken);
         return [.. answer.Sessions.Select(s => PeerMessages.FromWire(name, s))];
     }
 
     public async Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken)
     {
         var asked = new AdjustRolesRequest { MaxSteps = request.MaxSteps, PlanOnly = request.PlanOnly, Why = request.Why, Actor = request.Actor };
-        var answer = await agent.AdjustRolesAsync(asked, cancellationToken: cancellationToken).ConfigureAwait(false);
+        var answer = await agent.AdjustRolesAsync(asked, cancellationToken: cancellationToken);
         return RolePlanJson.FromJson(answer.PlanJson)
             ?? throw new PgClusterException(Reason.AgentUnreachable, $"the agent of {name} answers in a form this version does not read") { Target = name };
     }

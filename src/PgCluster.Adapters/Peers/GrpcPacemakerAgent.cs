@@ -8,13 +8,13 @@ namespace PgCluster.Adapters.Peers;
 internal sealed class GrpcPacemakerAgent(PacemakerAgent.PacemakerAgentClient agent) : IPacemakerAgent
 {
     public async Task<IReadOnlyList<string>> SimulateMoveAsync(string target, CancellationToken cancellationToken) =>
-        [.. (await agent.SimulateMoveAsync(new SimulateMoveRequest { Target = target }, cancellationToken: cancellationToken).ConfigureAwait(false)).Actions];
+        [.. (await agent.SimulateMoveAsync(new SimulateMoveRequest { Target = target }, cancellationToken: cancellationToken)).Actions];
 
     public Task MoveAsync(OperationToken operation, string target, CancellationToken cancellationToken) =>
         agent.MoveAsync(new MoveRequest { Operation = PeerMessages.ToWire(operation), Target = target }, cancellationToken: cancellationToken).ResponseAsync;
 
     public async Task<Promotion> WaitForPromotionAsync(OperationToken operation, string node, CancellationToken cancellationToken) => PeerMessages.FromWire(
-        await agent.WaitForPromotionAsync(new WaitForPromotionRequest { Operation = PeerMessages.ToWire(operation), Node = node }, cancellationToken: cancellationToken).ConfigureAwait(false));
+        await agent.WaitForPromotionAsync(new WaitForPromotionRequest { Operation = PeerMessages.ToWire(operation), Node = node }, cancellationToken: cancellationToken));
 
     public Task ClearMoveAsync(CancellationToken cancellationToken) => agent.ClearMoveAsync(new ClearMoveRequest(), cancellationToken: cancellationToken).ResponseAsync;
 
@@ -30,6 +30,6 @@ internal sealed class GrpcPacemakerAgent(PacemakerAgent.PacemakerAgentClient age
             UpstreamHost = upstream.Host,
             UpstreamPort = upstream.Port,
         };
-        return (await agent.SettleAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false)).Done;
+        return (await agent.SettleAsync(request, cancellationToken: cancellationToken)).Done;
     }
 }

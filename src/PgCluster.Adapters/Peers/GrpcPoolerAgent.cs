@@ -26,13 +26,13 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
     public async Task<int> DropStraysAsync(PoolerTarget target, CancellationToken cancellationToken)
     {
         var request = new DropStraysRequest { Pooler = pooler, Host = target.Address.Host, Port = target.Address.Port };
-        return (await keeper.DropStraysAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false)).Dropped;
+        return (await keeper.DropStraysAsync(request, cancellationToken: cancellationToken)).Dropped;
     }
 
     public async Task<PoolerRestart> RestartAsync(bool mayDrop, bool planOnly, CancellationToken cancellationToken)
     {
         var request = new RestartPoolerRequest { Pooler = pooler, MayDrop = mayDrop, PlanOnly = planOnly };
-        var answer = await keeper.RestartPoolerAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false);
+        var answer = await keeper.RestartPoolerAsync(request, cancellationToken: cancellationToken);
         return PoolerRestartJson.FromJson(answer.RestartJson)
             ?? throw new PgClusterException(Reason.PoolerUnreachable, $"the keeper of {pooler} answers in a form this version does not read") { Target = pooler };
     }
@@ -45,14 +45,14 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
     {
         if (pgcm is null)
         {
-            return await ours().ConfigureAwait(false);
+            return await ours();
         }
 
         if (anew || !pgcm.IsThere)
         {
             try
             {
-                return await ours().ConfigureAwait(false);
+                return await ours();
             }
             catch (PgClusterException e) when (e.Reason == Reason.ForeignAgent)
             {
@@ -60,12 +60,12 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
             }
         }
 
-        return await theirs(pgcm).ConfigureAwait(false);
+        return await theirs(pgcm);
     }
 
     private async Task<PoolerInfo> GetOursAsync(CancellationToken cancellationToken)
     {
-        var answer = await keeper.GetPoolerAsync(new GetPoolerRequest { Pooler = pooler }, cancellationToken: cancellationToken).ConfigureAwait(false);
+        var answer = await keeper.GetPoolerAsync(new GetPoolerRequest { Pooler = pooler }, cancellationToken: cancellationToken);
         return PoolerRegistration.FromJson(answer.PoolerJson)
             ?? throw new PgClusterException(Reason.PoolerUnreachable, $"the keeper of {pooler} answers in a form this version does not read") { Target = pooler };
     }
@@ -80,16 +80,16 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
             TimeoutMs = (long)timeout.TotalMilliseconds,
             ExpiryMs = (long)expiry.TotalMilliseconds,
         };
-        return PeerMessages.FromWire((await keeper.PauseAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false)).Lease);
+        return PeerMessages.FromWire((await keeper.PauseAsync(request, cancellationToken: cancellationToken)).Lease);
     }
 
     private async Task<bool> ResumeOursAsync(ResumePoolerRequest request, CancellationToken cancellationToken) =>
-        (await keeper.ResumeAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false)).Resumed;
+        (await keeper.ResumeAsync(request, cancellationToken: cancellationToken)).Resumed;
 
     private async Task<bool> ConfirmOursAsync(PoolerTarget target, CancellationToken cancellationToken)
     {
         var request = new ConfirmTargetRequest { Pooler = pooler, Host = target.Address.Host, Port = target.Address.Port, InsteadOf = target.InsteadOf ?? "" };
-        await keeper.ConfirmTargetAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false);
+        await keeper.ConfirmTargetAsync(request, cancellationToken: cancellationToken);
         return true;
     }
 }

@@ -60,7 +60,7 @@ internal sealed class Peer(string address, HostPort? pgcm, GrpcConnectionOptions
     private async Task WasAnsweredAsync(RpcException? failure, CancellationToken cancellationToken)
     {
         // Ours serves that address too while it lives, so that its answer alone says nothing.
-        _isPgcm = failure is not null && IsRefused(failure) && await PgcmAnswersAsync(cancellationToken).ConfigureAwait(false);
+        _isPgcm = failure is not null && IsRefused(failure) && await PgcmAnswersAsync(cancellationToken);
         if (_isPgcm)
         {
             throw new PgClusterException(Reason.ForeignAgent, $"nobody listens at {_ours.Target}, and pgsql-cluster-manager's agent does at {_pgcm!.Target}", failure);
@@ -77,7 +77,7 @@ internal sealed class Peer(string address, HostPort? pgcm, GrpcConnectionOptions
         try
         {
             var client = new Failover.FailoverClient(_pgcm);
-            var answer = await GrpcConnection.WithinAsync(_budget, time, call => client.health_checkAsync(new Empty(), call), null, cancellationToken).ConfigureAwait(false);
+            var answer = await GrpcConnection.WithinAsync(_budget, time, call => client.health_checkAsync(new Empty(), call), null, cancellationToken);
             return answer.Status == HealthCheckResponse.Types.Status.Healthy;
         }
         catch (RpcException)

@@ -23,8 +23,8 @@ internal sealed class PeerFailures(string who, string address, Reason unreachabl
     {
         try
         {
-            var answer = await call.ConfigureAwait(false);
-            await answered(null, cancellationToken).ConfigureAwait(false);
+            var answer = await call;
+            await answered(null, cancellationToken);
             return answer;
         }
         catch (RpcException) when (cancellationToken.IsCancellationRequested)
@@ -33,7 +33,7 @@ internal sealed class PeerFailures(string who, string address, Reason unreachabl
         }
         catch (RpcException e)
         {
-            throw await NameAsync(e, method, cancellationToken).ConfigureAwait(false);
+            throw await NameAsync(e, method, cancellationToken);
         }
     }
 
@@ -41,7 +41,7 @@ internal sealed class PeerFailures(string who, string address, Reason unreachabl
     {
         try
         {
-            await answered(failure, cancellationToken).ConfigureAwait(false);
+            await answered(failure, cancellationToken);
         }
         catch (PgClusterException e) when (e.Reason == Reason.ForeignAgent)
         {

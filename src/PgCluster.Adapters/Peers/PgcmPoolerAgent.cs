@@ -33,7 +33,7 @@ internal sealed class PgcmPoolerAgent(string cluster, PoolerConfig pooler, Peer 
         var request = new PauseRequest { Timeout = Seconds(timeout), Expiry = Seconds(expiry) };
         try
         {
-            var paused = await agent.pauseAsync(request, cancellationToken: cancellationToken).ConfigureAwait(false);
+            var paused = await agent.pauseAsync(request, cancellationToken: cancellationToken);
             return new PgCluster.PauseLease
             {
                 Id = leaseId,
@@ -51,14 +51,14 @@ internal sealed class PgcmPoolerAgent(string cluster, PoolerConfig pooler, Peer 
 
     public async Task<bool> ResumeAsync(CancellationToken cancellationToken)
     {
-        await agent.resumeAsync(new Empty(), cancellationToken: cancellationToken).ConfigureAwait(false);
+        await agent.resumeAsync(new Empty(), cancellationToken: cancellationToken);
         return true;
     }
 
     /// <summary>Gives its proxy the time that a reload takes; false, because nobody says whether it was enough.</summary>
     public async Task<bool> ConfirmTargetAsync(CancellationToken cancellationToken)
     {
-        await Task.Delay(HeadStart, time, cancellationToken).ConfigureAwait(false);
+        await Task.Delay(HeadStart, time, cancellationToken);
         return false;
     }
 

@@ -21,13 +21,13 @@ internal static class ConsoleState
     {
         if (IsTold(console))
         {
-            var state = await console.QueryAsync("SHOW STATE", cancellationToken).ConfigureAwait(false);
+            var state = await console.QueryAsync("SHOW STATE", cancellationToken);
             state.ThrowIfError();
             return ConsoleRows.IsPaused(state);
         }
 
         // The console's own database is never paused, and the refusal says whether that was for want of something to do.
-        var refused = await console.QueryAsync(ConsoleCommands.On("PAUSE", PoolerDatabase.ConsoleName), cancellationToken).ConfigureAwait(false);
+        var refused = await console.QueryAsync(ConsoleCommands.On("PAUSE", PoolerDatabase.ConsoleName), cancellationToken);
         return refused.Error?.Message.Contains(Paused, StringComparison.Ordinal) == true;
     }
 
@@ -37,6 +37,6 @@ internal static class ConsoleState
     /// </summary>
     public static async Task<bool> IsEndingAsync(WireConnection console, CancellationToken cancellationToken) =>
         WaitsForClients(console.Version)
-        && !await IsPausedAsync(console, cancellationToken).ConfigureAwait(false)
-        && (await console.QueryAsync("RESUME", cancellationToken).ConfigureAwait(false)).Error?.Message.Contains(Ending, StringComparison.Ordinal) == true;
+        && !await IsPausedAsync(console, cancellationToken)
+        && (await console.QueryAsync("RESUME", cancellationToken)).Error?.Message.Contains(Ending, StringComparison.Ordinal) == true;
 }

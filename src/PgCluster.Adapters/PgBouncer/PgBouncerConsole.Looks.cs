@@ -18,16 +18,15 @@ internal sealed partial class PgBouncerConsole
     {
         try
         {
-            var console = await OpenAsync(cancellationToken).ConfigureAwait(false);
-            await using var disposal = console.ConfigureAwait(false);
-            var sight = await ReadSightAsync(console, cancellationToken).ConfigureAwait(false);
+            await using var console = await OpenAsync(cancellationToken);
+            var sight = await ReadSightAsync(console, cancellationToken);
 
             // Over TCP it would not have taken the connection.
-            if (_address.IsSocket && await _pauseGate.WaitAsync(TimeSpan.Zero, cancellationToken).ConfigureAwait(false))
+            if (_address.IsSocket && await _pauseGate.WaitAsync(TimeSpan.Zero, cancellationToken))
             {
                 try
                 {
-                    _isEnding = await ConsoleState.IsEndingAsync(console, cancellationToken).ConfigureAwait(false);
+                    _isEnding = await ConsoleState.IsEndingAsync(console, cancellationToken);
                 }
                 finally
                 {
@@ -45,7 +44,7 @@ internal sealed partial class PgBouncerConsole
         {
             if (_isEnding)
             {
-                await LetGoAsync().ConfigureAwait(false);
+                await LetGoAsync();
             }
         }
     }
@@ -53,7 +52,7 @@ internal sealed partial class PgBouncerConsole
     private async Task<PoolerSight> ReadSightAsync(WireConnection console, CancellationToken cancellationToken)
     {
         string[] questions = ["SHOW CONFIG", "SHOW DATABASES", "SHOW POOLS", "SHOW SERVERS"];
-        var answers = await console.QueryAllAsync(questions, cancellationToken).ConfigureAwait(false);
+        var answers = await console.QueryAllAsync(questions, cancellationToken);
         foreach (var answer in answers)
         {
             answer.ThrowIfError();
@@ -65,7 +64,7 @@ internal sealed partial class PgBouncerConsole
         {
             // Before 1.19 the question is one that its log takes for a mistake: not without a sign.
             IsPaused = (ConsoleState.IsTold(console) || (counts.ClientsWaiting > 0 && ConsoleRows.MayHideGlobalPause(answers[1], answers[2])))
-                && await ConsoleState.IsPausedAsync(console, cancellationToken).ConfigureAwait(false),
+                && await ConsoleState.IsPausedAsync(console, cancellationToken),
             SharesPort = SharesPort(setup.Settings),
             MostServers = ConsoleRows.MostServers(answers[1], answers[2]),
             Replicating = ConsoleRows.Replicating(answers[3]),
@@ -79,7 +78,7 @@ internal sealed partial class PgBouncerConsole
     {
         try
         {
-            var console = await WireConnection.OpenAsync(_address, _user, _password(), PoolerDatabase.ConsoleName, cancellationToken).ConfigureAwait(false);
+            var console = await WireConnection.OpenAsync(_address, _user, _password(), PoolerDatabase.ConsoleName, cancellationToken);
             (_isEnding, _wasLetGo, _version) = (_isEnding && _address.IsSocket, false, console.Version);
             return console;
         }
@@ -125,17 +124,17 @@ internal sealed partial class PgBouncerConsole
             }
         }
 
-        if (!await _gate.WaitAsync(TimeSpan.Zero, CancellationToken.None).ConfigureAwait(false))
+        if (!await _gate.WaitAsync(TimeSpan.Zero, CancellationToken.None))
         {
             return;
         }
 
         try
         {
-            await DropAsync().ConfigureAwait(false);
+            await DropAsync();
             if (Interlocked.Exchange(ref _ready, null) is { } ready)
             {
-                await ready.DisposeAsync().ConfigureAwait(false);
+                await ready.DisposeAsync();
             }
         }
         finally

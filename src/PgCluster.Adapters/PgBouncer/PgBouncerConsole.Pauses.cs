@@ -26,22 +26,22 @@ internal sealed partial class PgBouncerConsole
 
     public async Task PreparePauseAsync(CancellationToken cancellationToken)
     {
-        if (IsToLetGo || !await _pauseGate.WaitAsync(TimeSpan.Zero, cancellationToken).ConfigureAwait(false))
+        if (IsToLetGo || !await _pauseGate.WaitAsync(TimeSpan.Zero, cancellationToken))
         {
             return;
         }
 
         try
         {
-            var connections = await ConnectPauseAsync(cancellationToken).ConfigureAwait(false);
+            var connections = await ConnectPauseAsync(cancellationToken);
             try
             {
-                await connections.TryAsync(cancellationToken).ConfigureAwait(false);
-                _served = Served(await ShowDatabasesAsync(cancellationToken).ConfigureAwait(false));
+                await connections.TryAsync(cancellationToken);
+                _served = Served(await ShowDatabasesAsync(cancellationToken));
             }
             catch
             {
-                await connections.DisposeAsync().ConfigureAwait(false);
+                await connections.DisposeAsync();
                 throw;
             }
 
@@ -62,12 +62,12 @@ internal sealed partial class PgBouncerConsole
     {
         if (_ready is null)
         {
-            await PreparePauseAsync(cancellationToken).ConfigureAwait(false);
+            await PreparePauseAsync(cancellationToken);
         }
 
-        while (await AskAsync("SHOW POOLS", static (pools, _) => LogsIn(pools), cancellationToken).ConfigureAwait(false))
+        while (await AskAsync("SHOW POOLS", static (pools, _) => LogsIn(pools), cancellationToken))
         {
-            await Task.Delay(PollInterval, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(PollInterval, _time, cancellationToken);
         }
 
         static bool LogsIn(QueryResult pools) => Enumerable.Range(0, pools.RowCount).Any(row => pools.Number(row, "sv_login") > 0);
@@ -77,7 +77,7 @@ internal sealed partial class PgBouncerConsole
     {
         try
         {
-            await _pauseGate.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await _pauseGate.WaitAsync(cancellationToken);
         }
         catch (OperationCanceledException exception)
         {
@@ -94,9 +94,8 @@ internal sealed partial class PgBouncerConsole
             }
 
             // Everything that a pause or its end needs is connected before the first client waits.
-            var connections = await ConnectPauseAsync(source.Token).ConfigureAwait(false);
-            await using var disposal = connections.ConfigureAwait(false);
-            if (await ConsoleState.IsEndingAsync(connections.Global, source.Token).ConfigureAwait(false))
+            await using var connections = await ConnectPauseAsync(source.Token);
+            if (await ConsoleState.IsEndingAsync(connections.Global, source.Token))
             {
                 _isEnding = true;
                 throw new IOException("it is shutting down, and what is paused then cannot be resumed any more");
@@ -104,22 +103,21 @@ internal sealed partial class PgBouncerConsole
 
             touched = true;
             var marked = _served;
-            var shown = await PauseEachAsync(connections.Each, marked, source.Token).ConfigureAwait(false);
+            var shown = await PauseEachAsync(connections.Each, marked, source.Token);
             if (Served(shown).Except(marked, StringComparer.Ordinal).ToArray() is { Length: > 0 } added)
             {
                 // Since the connections were made ready.
-                var each = await OpenAsync(source.Token).ConfigureAwait(false);
-                await using var eachDisposal = each.ConfigureAwait(false);
-                await PauseEachAsync(each, added, source.Token).ConfigureAwait(false);
+                await using var each = await OpenAsync(source.Token);
+                await PauseEachAsync(each, added, source.Token);
             }
 
             var wasPausedByUs = _isPausedByUs;
             _isPausedByUs = true;
-            var answer = await connections.Global.QueryAsync("PAUSE", source.Token).ConfigureAwait(false);
+            var answer = await connections.Global.QueryAsync("PAUSE", source.Token);
             if (answer.Error is { } refusal)
             {
                 _isPausedByUs = wasPausedByUs;
-                await AcceptIfPausedAsync(refusal, source.Token).ConfigureAwait(false);
+                await AcceptIfPausedAsync(refusal, source.Token);
             }
 
             source.Token.ThrowIfCancellationRequested();
@@ -127,7 +125,7 @@ internal sealed partial class PgBouncerConsole
         catch (Exception exception)
         {
             // A pause outlives its connection: whatever went wrong, nobody may be left waiting.
-            var lifted = !touched || await TryLiftAsync().ConfigureAwait(false);
+            var lifted = !touched || await TryLiftAsync();
             var suffix = lifted ? "" : "; it could not be resumed again and may still be paused";
             if (source.IsCancellationRequested)
             {
@@ -160,7 +158,7 @@ internal sealed partial class PgBouncerConsole
             _ = _pauseInFlight?.CancelAsync();
         }
 
-        await LiftAsync(ofOthers, cancellationToken).ConfigureAwait(false);
+        await LiftAsync(ofOthers, cancellationToken);
     }
 
     private static List<string> Served(IReadOnlyList<PoolerDatabase> databases) =>
@@ -176,26 +174,26 @@ internal sealed partial class PgBouncerConsole
                 return ready;
             }
 
-            await ready.DisposeAsync().ConfigureAwait(false);
+            await ready.DisposeAsync();
         }
 
-        if (SharesPort((await ShowConfigAsync(cancellationToken).ConfigureAwait(false)).Settings))
+        if (SharesPort((await ShowConfigAsync(cancellationToken)).Settings))
         {
             throw new PgClusterException(
                 Reason.InvalidConfiguration, $"PgBouncer at {_address} may be one of several processes behind that port (so_reuseport), and a pause would reach any of them: {PoolerProbe.OwnSocket}")
             { Target = _address.ToString() };
         }
 
-        _served = Served(await ShowDatabasesAsync(cancellationToken).ConfigureAwait(false));
-        await ProveAdministratorAsync(cancellationToken).ConfigureAwait(false);
-        var each = await OpenAsync(cancellationToken).ConfigureAwait(false);
+        _served = Served(await ShowDatabasesAsync(cancellationToken));
+        await ProveAdministratorAsync(cancellationToken);
+        var each = await OpenAsync(cancellationToken);
         try
         {
-            return new PauseConnections(each, await OpenAsync(cancellationToken).ConfigureAwait(false));
+            return new PauseConnections(each, await OpenAsync(cancellationToken));
         }
         catch
         {
-            await each.DisposeAsync().ConfigureAwait(false);
+            await each.DisposeAsync();
             throw;
         }
     }
@@ -208,7 +206,7 @@ internal sealed partial class PgBouncerConsole
     {
         if (databases.Count == 0)
         {
-            return await ShowDatabasesAsync(cancellationToken).ConfigureAwait(false);
+            return await ShowDatabasesAsync(cancellationToken);
         }
 
         lock (_sync)
@@ -216,7 +214,7 @@ internal sealed partial class PgBouncerConsole
             _pausedByUs.UnionWith(databases);
         }
 
-        await each.SendAsync([.. databases.Select(name => ConsoleCommands.On("PAUSE", name))], cancellationToken).ConfigureAwait(false);
+        await each.SendAsync([.. databases.Select(name => ConsoleCommands.On("PAUSE", name))], cancellationToken);
         using var reading = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var answers = ReceiveAllAsync(each, databases.Count, reading.Token);
         try
@@ -226,7 +224,7 @@ internal sealed partial class PgBouncerConsole
             {
                 // Answered and yet not marked: refused, because a global pause is in force (which the caller finds out), or the database is gone.
                 var answered = answers.IsCompletedSuccessfully;
-                var shown = await ShowDatabasesAsync(cancellationToken).ConfigureAwait(false);
+                var shown = await ShowDatabasesAsync(cancellationToken);
                 if (answered || shown.All(database => database.Paused || !databases.Contains(database.Name)))
                 {
                     return shown;
@@ -234,16 +232,16 @@ internal sealed partial class PgBouncerConsole
 
                 if (answers.IsFaulted)
                 {
-                    await answers.ConfigureAwait(false);
+                    await answers;
                 }
 
-                await Task.WhenAny(answers, Task.Delay(PollInterval, _time, cancellationToken)).ConfigureAwait(false);
+                await Task.WhenAny(answers, Task.Delay(PollInterval, _time, cancellationToken));
                 cancellationToken.ThrowIfCancellationRequested();
             }
         }
         finally
         {
-            await reading.CancelAsync().ConfigureAwait(false);
+            await reading.CancelAsync();
             await answers.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
@@ -252,7 +250,7 @@ internal sealed partial class PgBouncerConsole
     {
         for (var i = 0; i < count; i++)
         {
-            var result = await connection.ReceiveAsync(cancellationToken).ConfigureAwait(false);
+            var result = await connection.ReceiveAsync(cancellationToken);
             if (result.Error is { SqlState: not ConsoleCommands.Refused } error)
             {
                 throw error;
@@ -271,10 +269,10 @@ internal sealed partial class PgBouncerConsole
             throw refusal;
         }
 
-        await ProveAdministratorAsync(cancellationToken).ConfigureAwait(false);
-        while (await AskAsync("SHOW POOLS", static (pools, _) => HasServersInUse(pools), cancellationToken).ConfigureAwait(false))
+        await ProveAdministratorAsync(cancellationToken);
+        while (await AskAsync("SHOW POOLS", static (pools, _) => HasServersInUse(pools), cancellationToken))
         {
-            await Task.Delay(PollInterval, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(PollInterval, _time, cancellationToken);
         }
     }
 
@@ -302,18 +300,18 @@ internal sealed partial class PgBouncerConsole
             {
                 if (!_keptIsAdmin)
                 {
-                    var config = await connection.QueryAsync("SHOW CONFIG", token).ConfigureAwait(false);
+                    var config = await connection.QueryAsync("SHOW CONFIG", token);
                     config.ThrowIfError();
                     var value = ConsoleRows.Settings(config).GetValueOrDefault("verbose", "");
                     var answer = await connection.QueryAsync(
-                        string.Create(CultureInfo.InvariantCulture, $"SET verbose = '{value}'"), token).ConfigureAwait(false);
+                        string.Create(CultureInfo.InvariantCulture, $"SET verbose = '{value}'"), token);
                     answer.ThrowIfError();
                     _keptIsAdmin = true;
                 }
 
                 return true;
             },
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
 
     private async Task<bool> TryLiftAsync()
     {
@@ -322,7 +320,7 @@ internal sealed partial class PgBouncerConsole
         {
             try
             {
-                await LiftAsync(ofOthers: false, budget.Token).ConfigureAwait(false);
+                await LiftAsync(ofOthers: false, budget.Token);
                 return true;
             }
             catch (Exception exception) when (exception is PgClusterException or OperationCanceledException)
@@ -333,7 +331,7 @@ internal sealed partial class PgBouncerConsole
                 }
             }
 
-            await Task.Delay(LiftRetry, _time, CancellationToken.None).ConfigureAwait(false);
+            await Task.Delay(LiftRetry, _time, CancellationToken.None);
         }
     }
 
@@ -343,7 +341,7 @@ internal sealed partial class PgBouncerConsole
     /// </summary>
     private async Task LiftAsync(bool ofOthers, CancellationToken cancellationToken)
     {
-        if (!ofOthers && !await IsOursAsync(cancellationToken).ConfigureAwait(false))
+        if (!ofOthers && !await IsOursAsync(cancellationToken))
         {
             Forget();
             return;
@@ -352,13 +350,13 @@ internal sealed partial class PgBouncerConsole
         ServerErrorException? refusal = null;
         while (true)
         {
-            var paused = await UseAsync("SHOW DATABASES", FindPausedAsync, cancellationToken).ConfigureAwait(false);
+            var paused = await UseAsync("SHOW DATABASES", FindPausedAsync, cancellationToken);
             var answers = await UseAsync(
                 "RESUME",
                 (connection, token) => connection.QueryAllAsync([.. paused.Select(name => ConsoleCommands.On("RESUME", name)), "RESUME"], token),
-                cancellationToken).ConfigureAwait(false);
+                cancellationToken);
             refusal = answers[^1].Error;
-            var left = await AskAsync("SHOW DATABASES", static (result, _) => ConsoleRows.Databases(result), cancellationToken).ConfigureAwait(false);
+            var left = await AskAsync("SHOW DATABASES", static (result, _) => ConsoleRows.Databases(result), cancellationToken);
             if (!left.Any(database => database.Paused))
             {
                 break;
@@ -367,16 +365,16 @@ internal sealed partial class PgBouncerConsole
             // Refused for want of rights; or somebody pauses while we resume, and the last word is not spoken.
             if (answers.FirstOrDefault(answer => answer.Error is not null)?.Error is { } error)
             {
-                await ProveAsync(error).ConfigureAwait(false);
+                await ProveAsync(error);
             }
 
-            await Task.Delay(PollInterval, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(PollInterval, _time, cancellationToken);
         }
 
         if (refusal is not null)
         {
-            await ProveAsync(refusal).ConfigureAwait(false);
-            if (await UseAsync("SHOW STATE", ConsoleState.IsPausedAsync, cancellationToken).ConfigureAwait(false))
+            await ProveAsync(refusal);
+            if (await UseAsync("SHOW STATE", ConsoleState.IsPausedAsync, cancellationToken))
             {
                 throw Unreachable("RESUME", refusal, "");
             }
@@ -400,7 +398,7 @@ internal sealed partial class PgBouncerConsole
                 throw Unreachable("RESUME", error, "");
             }
 
-            await ProveAdministratorAsync(cancellationToken).ConfigureAwait(false);
+            await ProveAdministratorAsync(cancellationToken);
         }
     }
 
@@ -412,7 +410,7 @@ internal sealed partial class PgBouncerConsole
             return true;
         }
 
-        var served = (await ShowDatabasesAsync(cancellationToken).ConfigureAwait(false)).Where(database => !database.IsConsole).ToArray();
+        var served = (await ShowDatabasesAsync(cancellationToken)).Where(database => !database.IsConsole).ToArray();
         return served.Length == 0 || served.Any(database => database.Paused);
     }
 
@@ -422,7 +420,7 @@ internal sealed partial class PgBouncerConsole
     /// </summary>
     private async Task<HashSet<string>> FindPausedAsync(WireConnection connection, CancellationToken cancellationToken)
     {
-        var results = await connection.QueryAllAsync(["SHOW DATABASES", "SHOW POOLS"], cancellationToken).ConfigureAwait(false);
+        var results = await connection.QueryAllAsync(["SHOW DATABASES", "SHOW POOLS"], cancellationToken);
         results[0].ThrowIfError();
         results[1].ThrowIfError();
         var shown = ConsoleRows.Databases(results[0]);
@@ -456,14 +454,14 @@ internal sealed partial class PgBouncerConsole
         {
             foreach (var connection in new[] { Each, Global })
             {
-                (await connection.QueryAsync("SHOW VERSION", cancellationToken).ConfigureAwait(false)).ThrowIfError();
+                (await connection.QueryAsync("SHOW VERSION", cancellationToken)).ThrowIfError();
             }
         }
 
         public async ValueTask DisposeAsync()
         {
-            await Each.DisposeAsync().ConfigureAwait(false);
-            await Global.DisposeAsync().ConfigureAwait(false);
+            await Each.DisposeAsync();
+            await Global.DisposeAsync();
         }
     }
 }

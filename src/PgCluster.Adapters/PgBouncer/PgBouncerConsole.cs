@@ -41,7 +41,7 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         "RELOAD",
         static async (console, token) =>
         {
-            var answer = await console.QueryAsync("RELOAD", token).ConfigureAwait(false);
+            var answer = await console.QueryAsync("RELOAD", token);
             if (answer.Error is { SqlState: ConsoleCommands.ReadInPart } part)
             {
                 return part.Message;
@@ -50,16 +50,16 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
             answer.ThrowIfError();
             return null;
         },
-        cancellationToken).ConfigureAwait(false);
+        cancellationToken);
 
     public async Task<IReadOnlyList<PoolerDatabase>> ShowDatabasesAsync(CancellationToken cancellationToken) =>
-        await AskAsync("SHOW DATABASES", static (result, _) => ConsoleRows.Databases(result), cancellationToken).ConfigureAwait(false);
+        await AskAsync("SHOW DATABASES", static (result, _) => ConsoleRows.Databases(result), cancellationToken);
 
     public async Task<PoolerSetup> ShowConfigAsync(CancellationToken cancellationToken) =>
-        await AskAsync("SHOW CONFIG", static (result, connection) => new PoolerSetup(connection.Version, ConsoleRows.Settings(result)), cancellationToken).ConfigureAwait(false);
+        await AskAsync("SHOW CONFIG", static (result, connection) => new PoolerSetup(connection.Version, ConsoleRows.Settings(result)), cancellationToken);
 
     public async Task<IReadOnlyList<PoolerServer>> ShowServersAsync(CancellationToken cancellationToken) =>
-        await AskAsync("SHOW SERVERS", static (result, _) => ConsoleRows.Servers(result), cancellationToken).ConfigureAwait(false);
+        await AskAsync("SHOW SERVERS", static (result, _) => ConsoleRows.Servers(result), cancellationToken);
 
     public async Task<IReadOnlyList<PoolerServer>> KillClientsAsync(IReadOnlyList<PoolerServer> servers, CancellationToken cancellationToken) => await UseAsync(
         "KILL_CLIENT",
@@ -70,16 +70,16 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
                 return servers;
             }
 
-            var clients = await console.QueryAsync("SHOW CLIENTS", token).ConfigureAwait(false);
+            var clients = await console.QueryAsync("SHOW CLIENTS", token);
             clients.ThrowIfError();
             var ids = ConsoleRows.ClientIds(clients);
             var found = servers.Where(server => ids.ContainsKey(server.Client)).ToArray();
 
             // One that has left by itself meanwhile is refused.
-            await console.QueryAllAsync([.. found.Select(server => "KILL_CLIENT " + ids[server.Client])], token).ConfigureAwait(false);
+            await console.QueryAllAsync([.. found.Select(server => "KILL_CLIENT " + ids[server.Client])], token);
             return [.. servers.Except(found)];
         },
-        cancellationToken).ConfigureAwait(false);
+        cancellationToken);
 
     public async Task KillAsync(IReadOnlyCollection<string> databases, CancellationToken cancellationToken)
     {
@@ -95,7 +95,7 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
                 "KILL",
                 (connection, token) => connection.QueryAllAsync(
                     [.. databases.SelectMany(name => new[] { ConsoleCommands.On("KILL", name), ConsoleCommands.On("RESUME", name) })], token),
-                cancellationToken).ConfigureAwait(false);
+                cancellationToken);
             if (answers.FirstOrDefault(answer => answer.Error is not null)?.Error is { } error)
             {
                 throw Unreachable("KILL", error, "");
@@ -103,7 +103,7 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         }
         catch
         {
-            await TryLiftAsync().ConfigureAwait(false);
+            await TryLiftAsync();
             throw;
         }
 
@@ -114,23 +114,23 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
     }
 
     public async Task DisableAsync(string? database, CancellationToken cancellationToken) =>
-        await OnDatabasesAsync("DISABLE", database, cancellationToken).ConfigureAwait(false);
+        await OnDatabasesAsync("DISABLE", database, cancellationToken);
 
     public async Task EnableAsync(string? database, CancellationToken cancellationToken) =>
-        await OnDatabasesAsync("ENABLE", database, cancellationToken).ConfigureAwait(false);
+        await OnDatabasesAsync("ENABLE", database, cancellationToken);
 
     /// <summary>Closes the connections. A pause stays: see <see cref="ResumeAsync"/>.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _minute.DisposeAsync().ConfigureAwait(false);
-        await _gate.WaitAsync(CancellationToken.None).ConfigureAwait(false);
+        await _minute.DisposeAsync();
+        await _gate.WaitAsync(CancellationToken.None);
         try
         {
             _disposed = true;
-            await DropAsync().ConfigureAwait(false);
+            await DropAsync();
             if (Interlocked.Exchange(ref _ready, null) is { } ready)
             {
-                await ready.DisposeAsync().ConfigureAwait(false);
+                await ready.DisposeAsync();
             }
         }
         finally
@@ -141,11 +141,11 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
 
     private async Task OnDatabasesAsync(string command, string? database, CancellationToken cancellationToken)
     {
-        var names = database is null ? Served(await ShowDatabasesAsync(cancellationToken).ConfigureAwait(false)) : [database];
+        var names = database is null ? Served(await ShowDatabasesAsync(cancellationToken)) : [database];
         var answers = await UseAsync(
             command,
             (connection, token) => connection.QueryAllAsync([.. names.Select(name => ConsoleCommands.On(command, name))], token),
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
         if (answers.FirstOrDefault(answer => answer.Error is not null)?.Error is { } error)
         {
             throw Unreachable(command, error, "");
@@ -157,17 +157,17 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
             command,
             async (connection, token) =>
             {
-                var result = await connection.QueryAsync(command, token).ConfigureAwait(false);
+                var result = await connection.QueryAsync(command, token);
                 result.ThrowIfError();
                 return read(result, connection);
             },
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
 
     /// <summary>Runs on the kept connection. Everything asked there may be asked twice, so one that has died since its last use costs one retry.</summary>
     private async Task<T> UseAsync<T>(
         string command, Func<WireConnection, CancellationToken, Task<T>> use, CancellationToken cancellationToken)
     {
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
             while (true)
@@ -178,15 +178,15 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
                     ObjectDisposedException.ThrowIf(_disposed, this);
                     if (!reused)
                     {
-                        await DropAsync().ConfigureAwait(false);
-                        _kept = await OpenAsync(cancellationToken).ConfigureAwait(false);
+                        await DropAsync();
+                        _kept = await OpenAsync(cancellationToken);
                     }
 
-                    return await use(_kept!, cancellationToken).ConfigureAwait(false);
+                    return await use(_kept!, cancellationToken);
                 }
                 catch (IOException) when (reused)
                 {
-                    await DropAsync().ConfigureAwait(false);
+                    await DropAsync();
                 }
                 catch (Exception exception) when (exception is IOException or ServerErrorException)
                 {
@@ -198,7 +198,7 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         {
             if (IsToLetGo)
             {
-                await DropAsync().ConfigureAwait(false);
+                await DropAsync();
             }
 
             _gate.Release();
@@ -212,7 +212,7 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         {
             _kept = null;
             _wasLetGo |= connection.IsOpen;
-            await connection.DisposeAsync().ConfigureAwait(false);
+            await connection.DisposeAsync();
         }
     }
 

@@ -24,25 +24,25 @@ internal sealed partial class PgBouncerRestart
         }
 
         using var budget = new CancellationTokenSource(AnswerBudget, time);
-        var console = await OpenAsync(budget.Token).ConfigureAwait(false);
+        var console = await OpenAsync(budget.Token);
         try
         {
-            var (before, old) = await FindRollingAsync(console, budget.Token).ConfigureAwait(false);
+            var (before, old) = await FindRollingAsync(console, budget.Token);
             var process = ProcessIdentity.Find(old.Pid) ?? throw new IOException("it has ended");
 
             // A file that the new process would not start with is found while the old one can still go on.
-            if ((await console.QueryAsync("RELOAD", budget.Token).ConfigureAwait(false)).Error is { } error)
+            if ((await console.QueryAsync("RELOAD", budget.Token)).Error is { } error)
             {
                 throw PoolerRestartRule.Refusal(pooler, $"it cannot read its configuration ({error.Message}): correct what its log names");
             }
 
-            (await console.QueryAsync("SHUTDOWN WAIT_FOR_CLIENTS", budget.Token).ConfigureAwait(false)).ThrowIfError();
+            (await console.QueryAsync("SHUTDOWN WAIT_FOR_CLIENTS", budget.Token)).ThrowIfError();
             var drop = new TaskCompletionSource();
             return _rolling = new Rolling(DescribeRolling(before, old), RollAsync(console, before, old, process, drop.Task), drop);
         }
         catch (Exception e) when (e is IOException or ServerErrorException or PgClusterException or OperationCanceledException)
         {
-            await console.DisposeAsync().ConfigureAwait(false);
+            await console.DisposeAsync();
             throw Unreachable(e);
         }
     }
@@ -57,12 +57,12 @@ internal sealed partial class PgBouncerRestart
     {
         try
         {
-            return await rolling.Done.WaitAsync(patience, time, cancellationToken).ConfigureAwait(false);
+            return await rolling.Done.WaitAsync(patience, time, cancellationToken);
         }
         catch (TimeoutException) when (mayDrop)
         {
             rolling.Drop.TrySetResult();
-            return await WaitAsync(rolling, AnswerBudget, mayDrop: false, cancellationToken).ConfigureAwait(false);
+            return await WaitAsync(rolling, AnswerBudget, mayDrop: false, cancellationToken);
         }
         catch (TimeoutException)
         {
@@ -75,22 +75,22 @@ internal sealed partial class PgBouncerRestart
 
     private async Task<(PoolerSnapshot Look, PoolerProcess Process)> FindRollingAsync(WireConnection console, CancellationToken cancellationToken)
     {
-        var (look, process) = await FindAsync(console, mayDrop: true, cancellationToken).ConfigureAwait(false);
+        var (look, process) = await FindAsync(console, mayDrop: true, cancellationToken);
         var isShared = address.IsSocket && SocketOwners.SharesPort(process.Pid, int.Parse(look.Setting("listen_port"), CultureInfo.InvariantCulture));
         return PoolerRestartRule.ObjectionToRolling(pooler, look.Version, isShared) is { } objection ? throw objection : (look, process);
     }
 
     private async Task<PoolerRestart> RollAsync(WireConnection console, PoolerSnapshot before, PoolerProcess old, ProcessIdentity process, Task drop)
     {
-        await using var disposal = console.ConfigureAwait(false);
+        await using var disposal = console;
         var mark = Guid.NewGuid().ToString("n");
         var successor = Successor(old, mark) with { Arguments = PgBouncerArguments.WithoutTakeover(old.Arguments) };
         var said = new SuccessorLog(LogOf(before, old), LogFileOf(before, old));
-        var dropped = await DrainAsync(console, drop).ConfigureAwait(false);
-        await process.WaitForExitAsync(time, CancellationToken.None).ConfigureAwait(false);
+        var dropped = await DrainAsync(console, drop);
+        await process.WaitForExitAsync(time, CancellationToken.None);
         var began = time.GetTimestamp();
-        using var child = await DetachedProcess.StartAsync(successor, said.Output, CancellationToken.None).ConfigureAwait(false);
-        return await ReportAsync(DescribeRolling(before, old) with { Dropped = dropped }, before, mark, said, began).ConfigureAwait(false);
+        using var child = await DetachedProcess.StartAsync(successor, said.Output, CancellationToken.None);
+        return await ReportAsync(DescribeRolling(before, old) with { Dropped = dropped }, before, mark, said, began);
     }
 
     /// <summary>Tells the process to end, for which it would wait for its consoles too. Returns how many clients that drops.</summary>
@@ -99,12 +99,12 @@ internal sealed partial class PgBouncerRestart
         var clients = 0;
         try
         {
-            while ((clients = (await PoolerSnapshots.ReadAsync(console, CancellationToken.None).ConfigureAwait(false)).Clients.Count) > 0 && !drop.IsCompleted)
+            while ((clients = (await PoolerSnapshots.ReadAsync(console, CancellationToken.None)).Clients.Count) > 0 && !drop.IsCompleted)
             {
-                await Task.Delay(DrainInterval, time, CancellationToken.None).ConfigureAwait(false);
+                await Task.Delay(DrainInterval, time, CancellationToken.None);
             }
 
-            await console.QueryAsync("SHUTDOWN WAIT_FOR_SERVERS", CancellationToken.None).ConfigureAwait(false);
+            await console.QueryAsync("SHUTDOWN WAIT_FOR_SERVERS", CancellationToken.None);
         }
         catch (Exception e) when (e is IOException or ServerErrorException)
         {

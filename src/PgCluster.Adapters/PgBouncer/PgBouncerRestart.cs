@@ -45,10 +45,9 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
             return _rolling.Plan;
         }
 
-        var console = await OpenAsync(cancellationToken).ConfigureAwait(false);
-        await using var disposal = console.ConfigureAwait(false);
-        var takesOver = await HasTakeoverAsync(console, cancellationToken).ConfigureAwait(false);
-        var (look, process) = await (takesOver ? FindAsync(console, mayDrop, cancellationToken) : FindRollingAsync(console, cancellationToken)).ConfigureAwait(false);
+        await using var console = await OpenAsync(cancellationToken);
+        var takesOver = await HasTakeoverAsync(console, cancellationToken);
+        var (look, process) = await (takesOver ? FindAsync(console, mayDrop, cancellationToken) : FindRollingAsync(console, cancellationToken));
         return takesOver ? Describe(look, process) : DescribeRolling(look, process);
     }
 
@@ -56,17 +55,16 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
     /// <exception cref="PgClusterException">As <see cref="PlanAsync"/>; also <see cref="Reason.PreflightFailed"/> when somebody always waits.</exception>
     public async Task WaitUntilCalmAsync(bool mayDrop, CancellationToken cancellationToken)
     {
-        var console = await OpenAsync(cancellationToken).ConfigureAwait(false);
-        await using var disposal = console.ConfigureAwait(false);
+        await using var console = await OpenAsync(cancellationToken);
         var began = time.GetTimestamp();
-        while ((await FindAsync(console, mayDrop, cancellationToken).ConfigureAwait(false)).Look is { Waiting: > 0 } busy)
+        while ((await FindAsync(console, mayDrop, cancellationToken)).Look is { Waiting: > 0 } busy)
         {
             if (time.GetElapsedTime(began) > QuietBudget)
             {
                 throw PoolerRestartRule.Busy(pooler, busy);
             }
 
-            await Task.Delay(Interval, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Interval, time, cancellationToken);
         }
     }
 
@@ -78,28 +76,27 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
     public async Task<PoolerRestart> RunAsync(bool mayDrop)
     {
         using var budget = new CancellationTokenSource(AnswerBudget, time);
-        var console = await OpenAsync(budget.Token).ConfigureAwait(false);
-        await using var disposal = console.ConfigureAwait(false);
-        var (before, old) = await FindAsync(console, mayDrop, budget.Token).ConfigureAwait(false);
+        await using var console = await OpenAsync(budget.Token);
+        var (before, old) = await FindAsync(console, mayDrop, budget.Token);
         var mark = Guid.NewGuid().ToString("n");
         var said = new SuccessorLog(LogOf(before, old), LogFileOf(before, old));
         var began = time.GetTimestamp();
-        using var child = await DetachedProcess.StartAsync(Successor(old, mark), said.Output, budget.Token).ConfigureAwait(false);
-        if (!await IsTakenOverAsync(console, child, mark, before).ConfigureAwait(false) && !await TakeBackAsync(console, mark).ConfigureAwait(false))
+        using var child = await DetachedProcess.StartAsync(Successor(old, mark), said.Output, budget.Token);
+        if (!await IsTakenOverAsync(console, child, mark, before) && !await TakeBackAsync(console, mark))
         {
             throw new PgClusterException(Reason.RolledBack, string.Create(
                 CultureInfo.InvariantCulture,
                 $"The new PgBouncer of {pooler}, {old.Program}, did not take over, and the old one (process {old.Pid}) goes on with all its clients. The new one said: {said.Read()}")) { Target = pooler };
         }
 
-        return await ReportAsync(Describe(before, old), before, mark, said, began).ConfigureAwait(false);
+        return await ReportAsync(Describe(before, old), before, mark, said, began);
     }
 
     private async Task<PoolerRestart> ReportAsync(PoolerRestart plan, PoolerSnapshot before, string mark, SuccessorLog said, long began)
     {
         try
         {
-            var (after, now) = await MeetAsync(before, mark).ConfigureAwait(false);
+            var (after, now) = await MeetAsync(before, mark);
             return plan with
             {
                 NewPid = now,
@@ -171,7 +168,7 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
 
         try
         {
-            return await WireConnection.OpenAsync(address, user, password(), PoolerDatabase.ConsoleName, cancellationToken).ConfigureAwait(false);
+            return await WireConnection.OpenAsync(address, user, password(), PoolerDatabase.ConsoleName, cancellationToken);
         }
         catch (Exception e) when (e is IOException or ServerErrorException)
         {
@@ -182,10 +179,10 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
     /// <summary>The program may have been replaced since the process was started: what is asked is the file.</summary>
     private async Task<bool> HasTakeoverAsync(WireConnection console, CancellationToken cancellationToken)
     {
-        var (_, process) = await FindAsync(console, mayDrop: true, cancellationToken).ConfigureAwait(false);
+        var (_, process) = await FindAsync(console, mayDrop: true, cancellationToken);
         try
         {
-            var said = await ProgramRunner.RunCheckedAsync(Successor(process, "") with { Arguments = ["--version"] }, Reason.MissingProgram, QuietBudget, time, cancellationToken).ConfigureAwait(false);
+            var said = await ProgramRunner.RunCheckedAsync(Successor(process, "") with { Arguments = ["--version"] }, Reason.MissingProgram, QuietBudget, time, cancellationToken);
             return PoolerRestartRule.HasTakeover(console.Version, said.Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries).FirstOrDefault(word => char.IsAsciiDigit(word[0]), ""));
         }
         catch (PgClusterException) when (PoolerRestartRule.HasTakeover(console.Version))
@@ -199,7 +196,7 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
     {
         try
         {
-            var look = await PoolerSnapshots.ReadAsync(console, cancellationToken).ConfigureAwait(false);
+            var look = await PoolerSnapshots.ReadAsync(console, cancellationToken);
             if (PoolerRestartRule.ObjectionOf(pooler, look, mayDrop) is { } objection)
             {
                 throw objection;
@@ -250,7 +247,7 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
         var began = time.GetTimestamp();
         while (time.GetElapsedTime(began) < limit)
         {
-            if (!await AnswersAsync(console).ConfigureAwait(false))
+            if (!await AnswersAsync(console))
             {
                 return true;
             }
@@ -258,10 +255,10 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
             if (child.HasExited && Marked(mark).Count == 0)
             {
                 // It may have ended the old one just before.
-                return !await AnswersAsync(console).ConfigureAwait(false);
+                return !await AnswersAsync(console);
             }
 
-            await Task.Delay(Interval, time, CancellationToken.None).ConfigureAwait(false);
+            await Task.Delay(Interval, time, CancellationToken.None);
         }
 
         return false;
@@ -277,8 +274,8 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
         }
 
         // What it had said before it was stopped, SHUTDOWN perhaps, has been heard by then.
-        await Task.Delay(Settling, time, CancellationToken.None).ConfigureAwait(false);
-        if (!await AnswersAsync(console).ConfigureAwait(false))
+        await Task.Delay(Settling, time, CancellationToken.None);
+        if (!await AnswersAsync(console))
         {
             foreach (var one in started)
             {
@@ -291,7 +288,7 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
         try
         {
             // Refused when it had not been suspended yet.
-            await console.QueryAsync("RESUME", CancellationToken.None).ConfigureAwait(false);
+            await console.QueryAsync("RESUME", CancellationToken.None);
         }
         catch (IOException)
         {
@@ -311,7 +308,7 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
         try
         {
             using var budget = new CancellationTokenSource(AnswerBudget, time);
-            await console.QueryAsync("SHOW VERSION", budget.Token).ConfigureAwait(false);
+            await console.QueryAsync("SHOW VERSION", budget.Token);
             return true;
         }
         catch (Exception e) when (e is IOException or OperationCanceledException)
@@ -332,10 +329,9 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
             {
                 try
                 {
-                    var console = await WireConnection.OpenAsync(address, user, password(), PoolerDatabase.ConsoleName, budget.Token).ConfigureAwait(false);
-                    await using var disposal = console.ConfigureAwait(false);
-                    await console.QueryAsync("RELOAD", budget.Token).ConfigureAwait(false);
-                    return (await PoolerSnapshots.ReadAsync(console, budget.Token).ConfigureAwait(false), pid);
+                    await using var console = await WireConnection.OpenAsync(address, user, password(), PoolerDatabase.ConsoleName, budget.Token);
+                    await console.QueryAsync("RELOAD", budget.Token);
+                    return (await PoolerSnapshots.ReadAsync(console, budget.Token), pid);
                 }
                 catch (IOException) when (Marked(mark).Count > 0)
                 {
@@ -343,7 +339,7 @@ internal sealed partial class PgBouncerRestart(string cluster, string pooler, Pg
                 }
             }
 
-            await Task.Delay(Interval, time, budget.Token).ConfigureAwait(false);
+            await Task.Delay(Interval, time, budget.Token);
         }
     }
 

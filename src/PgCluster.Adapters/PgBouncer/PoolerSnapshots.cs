@@ -11,7 +11,7 @@ internal static class PoolerSnapshots
     /// <exception cref="IOException">It ended.</exception>
     internal static async Task<PoolerSnapshot> ReadAsync(WireConnection console, CancellationToken cancellationToken)
     {
-        var answers = await console.QueryAllAsync(Questions, cancellationToken).ConfigureAwait(false);
+        var answers = await console.QueryAllAsync(Questions, cancellationToken);
         foreach (var answer in answers)
         {
             answer.ThrowIfError();
@@ -25,7 +25,7 @@ internal static class PoolerSnapshots
             Version = console.Version,
             Settings = ConsoleRows.Settings(answers[0]),
             Databases = ConsoleRows.Databases(answers[1]),
-            IsPaused = await ConsoleState.IsPausedAsync(console, cancellationToken).ConfigureAwait(false),
+            IsPaused = await ConsoleState.IsPausedAsync(console, cancellationToken),
             Clients = [.. served.Select(row => $"{clients.Text(row, "addr")}:{clients.Text(row, "port")}:{clients.Text(row, "remote_pid")}")],
             Servers = [.. Rows(servers).Select(row => $"{servers.Text(row, "local_addr")}:{servers.Text(row, "local_port")}:{servers.Text(row, "remote_pid")}")],
             Waiting = served.Count(row => clients.Text(row, "state")?.StartsWith("waiting", StringComparison.Ordinal) ?? false),

@@ -41,13 +41,13 @@ internal sealed class PoolerTemplate : IPoolerConfig
     /// <summary>The template with the variables' values in it.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: the template or a value cannot be used.</exception>
     public async Task<string> RenderAsync(PoolerTarget target, CancellationToken cancellationToken) =>
-        Render(await ReadAsync(cancellationToken).ConfigureAwait(false), target).Text;
+        Render(await ReadAsync(cancellationToken), target).Text;
 
     private async Task<string> ReadAsync(CancellationToken cancellationToken)
     {
         try
         {
-            return await File.ReadAllTextAsync(_templateFile, cancellationToken).ConfigureAwait(false);
+            return await File.ReadAllTextAsync(_templateFile, cancellationToken);
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
@@ -70,7 +70,7 @@ internal sealed class PoolerTemplate : IPoolerConfig
 
     public async Task WriteAsync(PoolerTarget target, CancellationToken cancellationToken)
     {
-        var text = await RenderAsync(target, cancellationToken).ConfigureAwait(false);
+        var text = await RenderAsync(target, cancellationToken);
         try
         {
             // A link stays a link: what it leads to is replaced.
@@ -82,9 +82,9 @@ internal sealed class PoolerTemplate : IPoolerConfig
             }
 
             var bytes = new UTF8Encoding(encoderShouldEmitUTF8Identifier: false).GetBytes(text);
-            if (!await IsAlreadyAsync(path, bytes, cancellationToken).ConfigureAwait(false))
+            if (!await IsAlreadyAsync(path, bytes, cancellationToken))
             {
-                await ReplaceAsync(path, bytes, cancellationToken).ConfigureAwait(false);
+                await ReplaceAsync(path, bytes, cancellationToken);
             }
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
@@ -99,9 +99,9 @@ internal sealed class PoolerTemplate : IPoolerConfig
         Task<string> With(string database) => RenderAsync(new PoolerTarget(there, database), cancellationToken);
         try
         {
-            var moved = await With(redirect.Database).ConfigureAwait(false);
-            var named = await With(redirect.SourceDatabase).ConfigureAwait(false);
-            if (redirect.Before is null && _database is not null && _database != redirect.SourceDatabase && await With(_database).ConfigureAwait(false) != named)
+            var moved = await With(redirect.Database);
+            var named = await With(redirect.SourceDatabase);
+            if (redirect.Before is null && _database is not null && _database != redirect.SourceDatabase && await With(_database) != named)
             {
                 return $"{{{{.Database}}}} in {_templateFile} is {_database}, not {redirect.SourceDatabase}";
             }
@@ -120,7 +120,7 @@ internal sealed class PoolerTemplate : IPoolerConfig
     {
         try
         {
-            var template = await ReadAsync(cancellationToken).ConfigureAwait(false);
+            var template = await ReadAsync(cancellationToken);
             if (_sound == (template, primaries, running))
             {
                 return null;
@@ -144,7 +144,7 @@ internal sealed class PoolerTemplate : IPoolerConfig
             return false;
         }
 
-        var present = await File.ReadAllBytesAsync(path, cancellationToken).ConfigureAwait(false);
+        var present = await File.ReadAllBytesAsync(path, cancellationToken);
         return bytes.AsSpan().SequenceEqual(present);
     }
 
@@ -161,10 +161,9 @@ internal sealed class PoolerTemplate : IPoolerConfig
                 options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
             }
 
-            var stream = new FileStream(temporary, options);
-            await using (stream.ConfigureAwait(false))
+            await using (var stream = new FileStream(temporary, options))
             {
-                await stream.WriteAsync(bytes, cancellationToken).ConfigureAwait(false);
+                await stream.WriteAsync(bytes, cancellationToken);
                 stream.Flush(flushToDisk: true);
                 if (!OperatingSystem.IsWindows())
                 {

@@ -55,12 +55,12 @@ internal sealed class WireConnection : IAsyncDisposable
     {
         if (address.IsSocket)
         {
-            return await OpenAsync(address, user, password, database, tls: false, cancellationToken).ConfigureAwait(false);
+            return await OpenAsync(address, user, password, database, tls: false, cancellationToken);
         }
 
         try
         {
-            return await OpenAsync(address, user, password, database, tls: true, cancellationToken).ConfigureAwait(false);
+            return await OpenAsync(address, user, password, database, tls: true, cancellationToken);
         }
         catch (TlsException exception) when (address.CaFile.Length > 0)
         {
@@ -70,7 +70,7 @@ internal sealed class WireConnection : IAsyncDisposable
         {
             try
             {
-                return await OpenAsync(address, user, password, database, tls: false, cancellationToken).ConfigureAwait(false);
+                return await OpenAsync(address, user, password, database, tls: false, cancellationToken);
             }
             catch (ServerErrorException refusal) when (refusal.Message.Contains("SSL required", StringComparison.Ordinal))
             {
@@ -87,21 +87,21 @@ internal sealed class WireConnection : IAsyncDisposable
         var connection = new WireConnection(socket);
         try
         {
-            await socket.ConnectAsync(address.ToEndPoint(), cancellationToken).ConfigureAwait(false);
+            await socket.ConnectAsync(address.ToEndPoint(), cancellationToken);
             connection._stream = new NetworkStream(socket, ownsSocket: false);
             if (tls)
             {
-                await connection.SecureAsync(address, cancellationToken).ConfigureAwait(false);
+                await connection.SecureAsync(address, cancellationToken);
             }
 
-            await connection.StartAsync(user, password, database, cancellationToken).ConfigureAwait(false);
+            await connection.StartAsync(user, password, database, cancellationToken);
             return connection;
         }
         catch (Exception exception)
         {
             var secured = connection._stream is SslStream;
             connection.IsBroken = true;
-            await connection.DisposeAsync().ConfigureAwait(false);
+            await connection.DisposeAsync();
             if (secured && exception is IOException or AuthenticationException)
             {
                 // Whether the server takes this end's lack of a certificate shows with the first answer.
@@ -126,8 +126,8 @@ internal sealed class WireConnection : IAsyncDisposable
     /// <summary>Sends one query and reads its answer.</summary>
     public async Task<QueryResult> QueryAsync(string sql, CancellationToken cancellationToken)
     {
-        await SendAsync([sql], cancellationToken).ConfigureAwait(false);
-        return await ReceiveAsync(cancellationToken).ConfigureAwait(false);
+        await SendAsync([sql], cancellationToken);
+        return await ReceiveAsync(cancellationToken);
     }
 
     /// <summary>Sends all queries in one write and reads all answers: one round trip.</summary>
@@ -138,11 +138,11 @@ internal sealed class WireConnection : IAsyncDisposable
             return [];
         }
 
-        await SendAsync(queries, cancellationToken).ConfigureAwait(false);
+        await SendAsync(queries, cancellationToken);
         var results = new QueryResult[queries.Count];
         for (var i = 0; i < results.Length; i++)
         {
-            results[i] = await ReceiveAsync(cancellationToken).ConfigureAwait(false);
+            results[i] = await ReceiveAsync(cancellationToken);
         }
 
         return results;
@@ -163,7 +163,7 @@ internal sealed class WireConnection : IAsyncDisposable
         }
 
         _pending += queries.Count;
-        await FlushAsync(message.WrittenMemory, cancellationToken).ConfigureAwait(false);
+        await FlushAsync(message.WrittenMemory, cancellationToken);
     }
 
     /// <summary>Reads the answer to the oldest query that has none yet. A query's error is in the result, not thrown.</summary>
@@ -174,7 +174,7 @@ internal sealed class WireConnection : IAsyncDisposable
         {
             while (true)
             {
-                var (type, body) = await ReadMessageAsync(cancellationToken).ConfigureAwait(false);
+                var (type, body) = await ReadMessageAsync(cancellationToken);
                 switch (type)
                 {
                     case (byte)'T':
@@ -252,11 +252,11 @@ internal sealed class WireConnection : IAsyncDisposable
         var request = new byte[8];
         BinaryPrimitives.WriteInt32BigEndian(request, request.Length);
         BinaryPrimitives.WriteInt32BigEndian(request.AsSpan(4), TlsRequest);
-        await FlushAsync(request, cancellationToken).ConfigureAwait(false);
+        await FlushAsync(request, cancellationToken);
 
         // One byte and no more: what follows it belongs to TLS.
         var answer = new byte[1];
-        await _stream!.ReadExactlyAsync(answer, cancellationToken).ConfigureAwait(false);
+        await _stream!.ReadExactlyAsync(answer, cancellationToken);
         if (answer[0] is not ((byte)'S' or (byte)'N'))
         {
             throw new FormatException("whoever answers does not speak PostgreSQL's protocol");
@@ -273,7 +273,7 @@ internal sealed class WireConnection : IAsyncDisposable
             options.TargetHost = address.Host;
             var secure = new SslStream(_stream, leaveInnerStreamOpen: false);
             _stream = secure;
-            await secure.AuthenticateAsClientAsync(options, cancellationToken).ConfigureAwait(false);
+            await secure.AuthenticateAsClientAsync(options, cancellationToken);
         }
         else if (address.CaFile.Length > 0)
         {
@@ -290,13 +290,13 @@ internal sealed class WireConnection : IAsyncDisposable
         BinaryPrimitives.WriteInt32BigEndian(head[4..], ProtocolVersion);
         startup.Advance(8);
         startup.Write(text);
-        await FlushAsync(startup.WrittenMemory, cancellationToken).ConfigureAwait(false);
+        await FlushAsync(startup.WrittenMemory, cancellationToken);
 
         ScramExchange? scram = null;
         var genuine = false;
         while (true)
         {
-            var (type, body) = await ReadMessageAsync(cancellationToken).ConfigureAwait(false);
+            var (type, body) = await ReadMessageAsync(cancellationToken);
             switch (type)
             {
                 case (byte)'Z' when scram is not null && !genuine:
@@ -346,7 +346,7 @@ internal sealed class WireConnection : IAsyncDisposable
                     {
                         var message = new ArrayBufferWriter<byte>();
                         WireMessages.WriteMessage(message, (byte)'p', reply);
-                        await FlushAsync(message.WrittenMemory, cancellationToken).ConfigureAwait(false);
+                        await FlushAsync(message.WrittenMemory, cancellationToken);
                     }
 
                     break;
@@ -377,7 +377,7 @@ internal sealed class WireConnection : IAsyncDisposable
     {
         try
         {
-            await _stream!.WriteAsync(bytes, cancellationToken).ConfigureAwait(false);
+            await _stream!.WriteAsync(bytes, cancellationToken);
         }
         catch (Exception exception)
         {
@@ -394,7 +394,7 @@ internal sealed class WireConnection : IAsyncDisposable
     /// <summary>The body is only good until the next message is read.</summary>
     private async ValueTask<(byte Type, ReadOnlyMemory<byte> Body)> ReadMessageAsync(CancellationToken cancellationToken)
     {
-        await FillAsync(5, cancellationToken).ConfigureAwait(false);
+        await FillAsync(5, cancellationToken);
         var type = _buffer[_start];
         var length = BinaryPrimitives.ReadInt32BigEndian(_buffer.AsSpan(_start + 1));
         if (length is < 4 or > MaxMessage)
@@ -402,7 +402,7 @@ internal sealed class WireConnection : IAsyncDisposable
             throw new FormatException($"a message of {length} bytes: whoever answers does not speak PostgreSQL's protocol");
         }
 
-        await FillAsync(1 + length, cancellationToken).ConfigureAwait(false);
+        await FillAsync(1 + length, cancellationToken);
         var body = _buffer.AsMemory(_start + 5, length - 4);
         _start += 1 + length;
         return (type, body);
@@ -424,7 +424,7 @@ internal sealed class WireConnection : IAsyncDisposable
 
         while (_end - _start < wanted)
         {
-            var read = await _stream!.ReadAsync(_buffer.AsMemory(_end), cancellationToken).ConfigureAwait(false);
+            var read = await _stream!.ReadAsync(_buffer.AsMemory(_end), cancellationToken);
             if (read == 0)
             {
                 throw new EndOfStreamException("the server closed the connection");

@@ -27,5 +27,5 @@ internal static class AgentRights
 
     /// <summary>What it lacks on this server; nothing when it may do all it has to.</summary>
     internal static async Task<IReadOnlyList<string>> ReadMissingAsync(PostgresConnection server, TimeSpan budget, CancellationToken cancellationToken) =>
-        (await server.ScalarAsync(Sql, budget, cancellationToken).ConfigureAwait(false))?.Split('\n') ?? [];
+        (await server.ScalarAsync(Sql, budget, cancellationToken))?.Split('\n') ?? [];
 }

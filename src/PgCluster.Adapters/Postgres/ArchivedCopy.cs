@@ -23,7 +23,7 @@ internal static partial class ArchivedCopy
         {
             // On standard input, because the command may contain a secret.
             var shell = new ProgramCommand("/bin/sh", []) { Account = owner, WorkingDirectory = dataDirectory, Input = script + "\n" };
-            var result = await ProgramRunner.RunAsync(shell, CommandTimeout, time, cancellationToken).ConfigureAwait(false);
+            var result = await ProgramRunner.RunAsync(shell, CommandTimeout, time, cancellationToken);
             return result.ExitCode == 0 && Hash(restored) == Hash(Path.Combine(dataDirectory, "pg_wal", file));
         }
         catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException)

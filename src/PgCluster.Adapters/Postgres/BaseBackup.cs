@@ -29,14 +29,14 @@ internal sealed class BaseBackup(
     /// <returns>The data directory of the complete copy, which is not in place yet.</returns>
     internal async Task<string> CopyAsync(CancellationToken cancellationToken)
     {
-        var tablespaces = await link.ReadTablespacesAsync(cancellationToken).ConfigureAwait(false);
+        var tablespaces = await link.ReadTablespacesAsync(cancellationToken);
         _places = CopyPlace.Find(dataDirectory, tablespaces);
         if (CopyObstacle.Of(_places) is { } obstacle)
         {
             throw new PgClusterException(Reason.PreflightFailed, $"The node cannot be copied anew from {link.Upstream.Name}: {obstacle}.");
         }
 
-        await tools.EndLeftoversAsync(cancellationToken).ConfigureAwait(false);
+        await tools.EndLeftoversAsync(cancellationToken);
         RemoveLeftovers(_places);
         try
         {
@@ -47,7 +47,7 @@ internal sealed class BaseBackup(
             var (source, environment) = link.ReplicationArguments("pgcluster-clone");
             await tools.RunAsync(
                 "pg_basebackup", [.. _places.Select(ArgumentOf), "--dbname=" + source, "--wal-method=stream", "--checkpoint=fast", "--no-password", .. Slot],
-                environment, cancellationToken).ConfigureAwait(false);
+                environment, cancellationToken);
             if (own is not null)
             {
                 NodeFiles.Restore(own, _data.Copy, owner);

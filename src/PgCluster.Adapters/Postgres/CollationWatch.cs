@@ -23,7 +23,7 @@ internal sealed class CollationWatch(TimeProvider time)
     {
         if (postmaster != _postmaster || time.GetElapsedTime(_askedAt) > Between)
         {
-            _databases = PostgresBinaries.ReadMajor(dataDirectory) >= FirstVersion ? (await ask(Sql).ConfigureAwait(false))?.Split('\n') ?? [] : [];
+            _databases = PostgresBinaries.ReadMajor(dataDirectory) >= FirstVersion ? (await ask(Sql))?.Split('\n') ?? [] : [];
             (_postmaster, _askedAt) = (postmaster, time.GetTimestamp());
         }
 

@@ -31,16 +31,16 @@ internal static partial class ConfigurationCheck
         Func<string, Task<string?>> ask, Func<Task<string?>> tryStart)
     {
         var unread = new List<string>();
-        var rejection = await OrUnreadAsync(tryStart).ConfigureAwait(false);
-        var errors = SettingErrors(await OrUnreadAsync(() => ask(SettingsSql)).ConfigureAwait(false) ?? "[]", rejection);
-        errors.AddRange((await OrUnreadAsync(() => ReadAccessAsync(ask)).ConfigureAwait(false))?.Split('\n') ?? []);
+        var rejection = await OrUnreadAsync(tryStart);
+        var errors = SettingErrors(await OrUnreadAsync(() => ask(SettingsSql)) ?? "[]", rejection);
+        errors.AddRange((await OrUnreadAsync(() => ReadAccessAsync(ask)))?.Split('\n') ?? []);
         return (errors, unread.Count == 0 ? null : string.Join("; ", unread.Distinct()));
 
         async Task<string?> OrUnreadAsync(Func<Task<string?>> read)
         {
             try
             {
-                return await read().ConfigureAwait(false);
+                return await read();
             }
             catch (Exception e) when (e is NpgsqlException or TimeoutException or PgClusterException)
             {
@@ -58,7 +58,7 @@ internal static partial class ConfigurationCheck
     {
         try
         {
-            return await ask(AccessSql).ConfigureAwait(false);
+            return await ask(AccessSql);
         }
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.UndefinedFile || e.File == "hba.c" || e.File == "hbafuncs.c")
         {

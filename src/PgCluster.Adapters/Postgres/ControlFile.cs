@@ -32,7 +32,7 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
         byte[] bytes;
         try
         {
-            bytes = await File.ReadAllBytesAsync(path, cancellationToken).ConfigureAwait(false);
+            bytes = await File.ReadAllBytesAsync(path, cancellationToken);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -50,7 +50,7 @@ internal sealed record ControlFile(ControlState State, ulong SystemIdentifier, L
                 // Its labels are translated otherwise.
                 Environment = new Dictionary<string, string?> { ["LC_ALL"] = "C" },
             },
-            Reason.PostgresUnavailable, ProgramTimeout, time, cancellationToken).ConfigureAwait(false);
+            Reason.PostgresUnavailable, ProgramTimeout, time, cancellationToken);
         return ParseText(output);
     }
 
@@ -169,7 +169,7 @@ internal sealed record ControlData(
                 // Its labels are translated otherwise.
                 Environment = new Dictionary<string, string?> { ["LC_ALL"] = "C" },
             },
-            Reason.PostgresUnavailable, ProgramTimeout, time, cancellationToken).ConfigureAwait(false));
+            Reason.PostgresUnavailable, ProgramTimeout, time, cancellationToken));
 
     internal static ControlData Parse(string text)
     {

@@ -47,7 +47,7 @@ internal static class DataDirectoryProcesses
                 process.Signal(UnixSignal.Kill);
             }
 
-            await Task.Delay(KillPoll, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(KillPoll, time, cancellationToken);
         }
     }
 

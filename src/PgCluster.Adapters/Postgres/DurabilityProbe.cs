@@ -43,7 +43,7 @@ internal sealed class DurabilityProbe
         using var document = JsonDocument.Parse(json);
         var facts = document.RootElement.GetProperty("durability");
         var commit = document.RootElement.GetProperty("settings").GetProperty("commit").GetString()
-            ?? await askIfAllowed(FileSql).ConfigureAwait(false);
+            ?? await askIfAllowed(FileSql);
         var overrides = ProbeQuery.Rows(facts, "overrides")
             .Select(o => (Value: Weak(Text(o, "value")!), Role: Text(o, "role"), Database: Text(o, "database")))
             .Where(o => o.Value is not null)

@@ -38,7 +38,7 @@ internal sealed partial class LocalPostgresServer
             return;
         }
 
-        if ((await RunSqlAsync(Sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false))?.Split(' ') is not [_, _, _] row)
+        if ((await RunSqlAsync(Sql, _options.ConnectTimeout, cancellationToken))?.Split(' ') is not [_, _, _] row)
         {
             return;
         }
@@ -56,7 +56,7 @@ internal sealed partial class LocalPostgresServer
                     queue.Queue(file);
                     break;
                 case RefusalAction.MarkArchived:
-                    await AcceptRefusalAsync(queue, file, cancellationToken).ConfigureAwait(false);
+                    await AcceptRefusalAsync(queue, file, cancellationToken);
                     break;
             }
         }
@@ -73,7 +73,7 @@ internal sealed partial class LocalPostgresServer
 
         if (actions.Exists(one => one.Action == RefusalAction.SetAside) && ArchiveQueue.Waiting(_options.DataDirectory).Count == 0)
         {
-            await CompleteSegmentAsync(cancellationToken).ConfigureAwait(false);
+            await CompleteSegmentAsync(cancellationToken);
         }
 
         static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
@@ -86,7 +86,7 @@ internal sealed partial class LocalPostgresServer
         const string Sql = "SELECT pg_create_restore_point('pgcluster')::text || pg_switch_wal()::text";
         try
         {
-            await RunSqlAsync(Sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
+            await RunSqlAsync(Sql, _options.ConnectTimeout, cancellationToken);
         }
         catch (PgClusterException e) when (e.InnerException is PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege })
         {
@@ -97,7 +97,7 @@ internal sealed partial class LocalPostgresServer
     /// <summary>The archive's copy may be cut short by the crash of the former primary: restore_command, if there is one, verifies it.</summary>
     private async Task AcceptRefusalAsync(ArchiveQueue queue, string file, CancellationToken cancellationToken)
     {
-        var command = await Tools().ReadSettingAsync("restore_command", ConfigArguments, cancellationToken).ConfigureAwait(false);
+        var command = await Tools().ReadSettingAsync("restore_command", ConfigArguments, cancellationToken);
         if (command == SuspendedRestoreCommand)
         {
             // The file is queued again, and verified after the operation.
@@ -108,7 +108,7 @@ internal sealed partial class LocalPostgresServer
         {
             PostgresLog.RefusalAccepted(_logger, _options.NodeName, file);
         }
-        else if (!await ArchivedCopy.MatchesAsync(_options.DataDirectory, file, command, Owner, _time, cancellationToken).ConfigureAwait(false))
+        else if (!await ArchivedCopy.MatchesAsync(_options.DataDirectory, file, command, Owner, _time, cancellationToken))
         {
             var kept = Kept().Keep([InData(Path.Combine("pg_wal", file))], move: false);
             PostgresLog.ArchiveGap(_logger, _options.NodeName, queue.RecordGap(
@@ -120,7 +120,7 @@ internal sealed partial class LocalPostgresServer
 
     private async Task<PostgresStatus> WithArchiveAsync(PostgresStatus status, ProcessIdentity postmaster, CancellationToken cancellationToken)
     {
-        if (await ReadArchivingAsync(postmaster, cancellationToken).ConfigureAwait(false) is not { Queue: { } queue } archiving)
+        if (await ReadArchivingAsync(postmaster, cancellationToken) is not { Queue: { } queue } archiving)
         {
             return status;
         }
@@ -137,16 +137,16 @@ internal sealed partial class LocalPostgresServer
     /// <summary>Before the promotion: the first checkpoint after it may remove every segment that is marked as archived.</summary>
     private async Task InheritUnarchivedWalAsync(ProcessIdentity postmaster, NpgsqlConnection connection, CancellationToken cancellationToken)
     {
-        if (await ReadArchivingAsync(postmaster, cancellationToken).ConfigureAwait(false) is not { Always: false, Queue: { } queue })
+        if (await ReadArchivingAsync(postmaster, cancellationToken) is not { Always: false, Queue: { } queue })
         {
             return;
         }
 
-        var standby = await StandbySnapshot.TakeAsync(connection, cancellationToken).ConfigureAwait(false);
-        var timeline = await StandbySnapshot.ReadTimelineAsync(connection, cancellationToken).ConfigureAwait(false);
+        var standby = await StandbySnapshot.TakeAsync(connection, cancellationToken);
+        var timeline = await StandbySnapshot.ReadTimelineAsync(connection, cancellationToken);
         try
         {
-            var received = await FindEndOfWalAsync(connection, timeline, standby.Replayed, cancellationToken).ConfigureAwait(false);
+            var received = await FindEndOfWalAsync(connection, timeline, standby.Replayed, cancellationToken);
             var (queued, gap) = queue.Inherit(timeline, received ?? standby.Received);
             PostgresLog.Inherited(_logger, _options.NodeName, queued);
             if (gap is not null)
@@ -170,7 +170,7 @@ internal sealed partial class LocalPostgresServer
             return known;
         }
 
-        var row = (await _sql.ScalarAsync(Sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false))!.Split(' ');
+        var row = (await _sql.ScalarAsync(Sql, _options.ConnectTimeout, cancellationToken))!.Split(' ');
         var queue = row[0] == "off" ? null : new ArchiveQueue(_options.DataDirectory, long.Parse(row[1], CultureInfo.InvariantCulture), Owner);
         return _archiving = new Archiving(postmaster, row[0] == "always", queue);
     }

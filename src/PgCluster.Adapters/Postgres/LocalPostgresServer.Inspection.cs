@@ -21,16 +21,15 @@ internal sealed partial class LocalPostgresServer
             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
             WHERE c.relpersistence = 'u' AND c.relkind IN ('r', 'S') AND pg_relation_size(c.oid) > 0
             """;
-        var json = await RunSqlAsync(Databases, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
+        var json = await RunSqlAsync(Databases, _options.ConnectTimeout, cancellationToken);
         var (tables, unread) = (new List<string>(), new List<string>());
         foreach (var database in JsonElement.Parse(json ?? "[]").EnumerateArray().Select(d => d.GetString()!))
         {
-            var sql = new PostgresConnection(_options with { Database = database }, _time, _logger);
-            await using (sql.ConfigureAwait(false))
+            await using (var sql = new PostgresConnection(_options with { Database = database }, _time, _logger))
             {
                 try
                 {
-                    tables.AddRange((await sql.ScalarAsync(Unlogged, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false))?.Split('\n') ?? []);
+                    tables.AddRange((await sql.ScalarAsync(Unlogged, _options.ConnectTimeout, cancellationToken))?.Split('\n') ?? []);
                 }
                 catch (Exception e) when (e is NpgsqlException or TimeoutException)
                 {
@@ -45,14 +44,13 @@ internal sealed partial class LocalPostgresServer
 
     public async Task<NodeInspection> InspectServerAsync(IReadOnlyList<UpstreamAddress> upstreams, CancellationToken cancellationToken)
     {
-        var sql = new PostgresConnection(_options, _time, _logger);
-        await using (sql.ConfigureAwait(false))
+        await using (var sql = new PostgresConnection(_options, _time, _logger))
         {
             var next = ReadNextStartAsync(cancellationToken);
             var (errors, unread) = await ConfigurationCheck.RunAsync(
-                text => sql.ScalarAsync(text, _options.ConnectTimeout, cancellationToken), () => TryStartAsync(cancellationToken)).ConfigureAwait(false);
-            var connections = await TryUpstreamsAsync(upstreams, cancellationToken).ConfigureAwait(false);
-            var start = await next.ConfigureAwait(false);
+                text => sql.ScalarAsync(text, _options.ConnectTimeout, cancellationToken), () => TryStartAsync(cancellationToken));
+            var connections = await TryUpstreamsAsync(upstreams, cancellationToken);
+            var start = await next;
             return new(errors, unread, connections, [SpaceOf(_options.DataDirectory), SpaceOf(InData("pg_wal"))])
             {
                 // An error in the files is reported once.
@@ -73,12 +71,10 @@ internal sealed partial class LocalPostgresServer
 
         var postmaster = FindPostmaster()?.Pid ?? 0;
         var units = await new SystemdUnits(_options.DataDirectory, _options.AgentUnit, _time)
-            .ReadAsync(postmaster, ServiceUnit.OfAnother(CgroupsOf(postmaster), CgroupsOf(Environment.ProcessId)), cancellationToken)
-            .ConfigureAwait(false);
+            .ReadAsync(postmaster, ServiceUnit.OfAnother(CgroupsOf(postmaster), CgroupsOf(Environment.ProcessId)), cancellationToken);
         try
         {
-            var start = await Trial().CompareAsync(sql => _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken), cancellationToken)
-                .ConfigureAwait(false);
+            var start = await Trial().CompareAsync(sql => _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken), cancellationToken);
             return start with { Units = units };
         }
         catch (PgClusterException e)
@@ -93,7 +89,7 @@ internal sealed partial class LocalPostgresServer
     /// <summary>With -C the server program reads its configuration as at a start, and exits. Returns its messages if it rejects the files.</summary>
     private async Task<string?> TryStartAsync(CancellationToken cancellationToken)
     {
-        var result = await Trial().ReadAsync("port", cancellationToken).ConfigureAwait(false);
+        var result = await Trial().ReadAsync("port", cancellationToken);
         return result.ExitCode switch
         {
             0 => null,
@@ -115,12 +111,12 @@ internal sealed partial class LocalPostgresServer
 
         try
         {
-            var existing = ExistingConnectionInfo(await ReadAutoConfAsync(cancellationToken).ConfigureAwait(false))
-                ?? await ConnectionInForceAsync(cancellationToken).ConfigureAwait(false);
+            var existing = ExistingConnectionInfo(await ReadAutoConfAsync(cancellationToken))
+                ?? await ConnectionInForceAsync(cancellationToken);
             var trial = new ReplicationTrial(Path.Combine(FindBinDirectory(), "psql"), _options.DataDirectory, Owner, _time);
             foreach (var upstream in upstreams)
             {
-                trials.Add(await trial.RunAsync(upstream.Name, BuildConnectionInfo(existing, upstream), cancellationToken).ConfigureAwait(false));
+                trials.Add(await trial.RunAsync(upstream.Name, BuildConnectionInfo(existing, upstream), cancellationToken));
             }
 
             return trials;
@@ -148,14 +144,14 @@ internal sealed partial class LocalPostgresServer
     /// <param name="json">The result of <see cref="ProbeQuery.Sql"/>.</param>
     private async Task<PostgresStatus> WithChecksAsync(PostgresStatus status, string json, CancellationToken cancellationToken) => status with
     {
-        DurabilityGaps = await _durability.ReadAsync(json, status, sql => AskIfAllowedAsync(sql, cancellationToken)).ConfigureAwait(false),
+        DurabilityGaps = await _durability.ReadAsync(json, status, sql => AskIfAllowedAsync(sql, cancellationToken)),
     };
 
     private async Task<string?> AskIfAllowedAsync(string sql, CancellationToken cancellationToken)
     {
         try
         {
-            return await _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
+            return await _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken);
         }
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
         {

@@ -20,13 +20,13 @@ internal sealed partial class LocalPostgresServer
             return false;
         }
 
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
-            var needed = (await ControlData.ReadAsync(_options.DataDirectory, FindBinDirectory(), Owner, _time, cancellationToken).ConfigureAwait(false)).Limits;
+            var needed = (await ControlData.ReadAsync(_options.DataDirectory, FindBinDirectory(), Owner, _time, cancellationToken)).Limits;
             var tools = Tools();
             var own = await Task.WhenAll(needed.Keys.Select(async name => KeyValuePair.Create(
-                name, long.Parse(await tools.ReadSettingAsync(name, ConfigArguments, cancellationToken).ConfigureAwait(false), CultureInfo.InvariantCulture)))).ConfigureAwait(false);
+                name, long.Parse(await tools.ReadSettingAsync(name, ConfigArguments, cancellationToken), CultureInfo.InvariantCulture))));
             var shortages = StandbyLimits.Compare(own.ToDictionary(StringComparer.Ordinal), needed);
             foreach (var (setting, has, needs) in shortages)
             {

@@ -15,12 +15,12 @@ internal sealed partial class LocalPostgresServer
     public async Task<string> MakeNewAsync(NewServerOrder order, CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
             var made = New();
             RefuseUnlessRoom(made);
-            if ((await SurveyNewAsync(cancellationToken).ConfigureAwait(false)).Obstacle is { } obstacle)
+            if ((await SurveyNewAsync(cancellationToken)).Obstacle is { } obstacle)
             {
                 throw new PgClusterException(Reason.PreflightFailed, $"No server can be made on {_options.NodeName}: {obstacle}") { Target = _options.NodeName };
             }
@@ -30,8 +30,8 @@ internal sealed partial class LocalPostgresServer
                 throw Unavailable($"cannot be created, because {InData(CopyPlace.Wal)} is a mount point: mount that file system elsewhere");
             }
 
-            await made.MakeAsync(order, _options.User, await RolesAsync(cancellationToken).ConfigureAwait(false), Tools(), cancellationToken).ConfigureAwait(false);
-            var control = await ControlFile.ReadAsync(made.Made, FindBinDirectory, _time, cancellationToken).ConfigureAwait(false);
+            await made.MakeAsync(order, _options.User, await RolesAsync(cancellationToken), Tools(), cancellationToken);
+            var control = await ControlFile.ReadAsync(made.Made, FindBinDirectory, _time, cancellationToken);
             var system = control.SystemIdentifier.ToString(CultureInfo.InvariantCulture);
             PostgresLog.Made(_logger, _options.NodeName, system, ElapsedMs(began));
             return system;
@@ -48,7 +48,7 @@ internal sealed partial class LocalPostgresServer
 
     public async Task PlaceNewAsync(string operation, CancellationToken cancellationToken)
     {
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
             var made = New();
@@ -72,7 +72,7 @@ internal sealed partial class LocalPostgresServer
 
     public async Task<bool> DiscardNewAsync(string operation, CancellationToken cancellationToken)
     {
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
             var made = New();
@@ -81,7 +81,7 @@ internal sealed partial class LocalPostgresServer
                 return false;
             }
 
-            await Tools().EndLeftoversAsync(cancellationToken).ConfigureAwait(false);
+            await Tools().EndLeftoversAsync(cancellationToken);
             made.RemoveLeftovers();
             return true;
         }
@@ -102,7 +102,7 @@ internal sealed partial class LocalPostgresServer
         {
             var bin = FindBinDirectory();
             var said = await ProgramRunner.RunCheckedAsync(
-                new ProgramCommand(Path.Combine(bin, "initdb"), ["--version"]), Reason.MissingProgram, VersionTimeout, _time, cancellationToken).ConfigureAwait(false);
+                new ProgramCommand(Path.Combine(bin, "initdb"), ["--version"]), Reason.MissingProgram, VersionTimeout, _time, cancellationToken);
             return new NewServerSurvey(MajorOf(said), PlaceObstacle() ?? PasswordObstacle());
         }
         catch (PgClusterException e)
@@ -148,7 +148,7 @@ internal sealed partial class LocalPostgresServer
     /// <summary>What gives the roles of the cluster their passwords, a statement a line.</summary>
     private async Task<string> RolesAsync(CancellationToken cancellationToken)
     {
-        var lines = _options.PassFile.Length > 0 ? await File.ReadAllLinesAsync(_options.PassFile, cancellationToken).ConfigureAwait(false) : null;
+        var lines = _options.PassFile.Length > 0 ? await File.ReadAllLinesAsync(_options.PassFile, cancellationToken) : null;
         var statements = new StringBuilder();
         if (lines is not null)
         {

@@ -26,25 +26,24 @@ internal sealed partial class LocalPostgresServer
         try
         {
             var autoConf = InData(PostgresAutoConf.FileName);
-            await WriteDetachmentAsync(autoConf, cancellationToken).ConfigureAwait(false);
+            await WriteDetachmentAsync(autoConf, cancellationToken);
 
             // Meanwhile, but before anybody is told: after a power cut it must not come back as a standby of the old upstream.
             var synced = Task.Run(() => DurableFile.Sync(autoConf), CancellationToken.None);
             FindPostmaster()?.Signal(UnixSignal.Hangup);
             var detached = new Dictionary<string, string> { ["primary_conninfo"] = "" };
-            await EnforceAsync(detached, mayRestart: () => Task.FromResult(true), cancellationToken).ConfigureAwait(false);
-            var connection = await _sql.OpenAsync(cancellationToken).ConfigureAwait(false);
-            await using (connection.ConfigureAwait(false))
+            await EnforceAsync(detached, mayRestart: () => Task.FromResult(true), cancellationToken);
+            await using (var connection = await _sql.OpenAsync(cancellationToken))
             {
-                var look = await StandbySnapshot.TakeAsync(connection, cancellationToken).ConfigureAwait(false);
-                var standby = await UpstreamDetachment.WaitAsync(connection, look, replayBudget, _time, cancellationToken).ConfigureAwait(false)
+                var look = await StandbySnapshot.TakeAsync(connection, cancellationToken);
+                var standby = await UpstreamDetachment.WaitAsync(connection, look, replayBudget, _time, cancellationToken)
                     ?? throw Unavailable("could not be detached from its upstream: it stopped being a standby");
-                if (await FindEndOfWalAsync(connection, standby.Timeline, standby.ReplayedLsn, cancellationToken).ConfigureAwait(false) is { } end)
+                if (await FindEndOfWalAsync(connection, standby.Timeline, standby.ReplayedLsn, cancellationToken) is { } end)
                 {
                     standby = standby with { ReceivedLsn = end };
                 }
 
-                await synced.ConfigureAwait(false);
+                await synced;
                 PostgresLog.Detached(
                     _logger, _options.NodeName, standby.Timeline, standby.ReceivedLsn.ToString(), standby.ReplayedLsn.ToString(), ElapsedMs(began));
                 return standby;
@@ -64,10 +63,10 @@ internal sealed partial class LocalPostgresServer
             LetGoOfListeners();
         }
 
-        await DataDirectoryProcesses.KillAllAsync(_options.DataDirectory, _time, cancellationToken).ConfigureAwait(false);
+        await DataDirectoryProcesses.KillAllAsync(_options.DataDirectory, _time, cancellationToken);
         if (_child is { } child)
         {
-            await child.Exit.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await child.Exit.WaitAsync(cancellationToken);
         }
 
         _sql.Forget();
@@ -76,47 +75,47 @@ internal sealed partial class LocalPostgresServer
     public async Task<RejoinSituation> InspectAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         // In this order: what streams on meanwhile is not taken for ahead of its upstream.
-        var node = await InspectNodeAsync(cancellationToken).ConfigureAwait(false);
-        var link = await LinkAsync(upstream, cancellationToken).ConfigureAwait(false);
+        var node = await InspectNodeAsync(cancellationToken);
+        var link = await LinkAsync(upstream, cancellationToken);
         return await ReachAsync(upstream, async () =>
         {
-            var from = await link.ReadAsync(cancellationToken).ConfigureAwait(false);
+            var from = await link.ReadAsync(cancellationToken);
 
             // Half a swap says nothing of where the node's files lie: the copy asks again when it has taken that back.
             node = Swap().IsCutShort ? node
-                : node with { CopyObstacle = CopyObstacle.Of(CopyPlace.Find(_options.DataDirectory, await link.ReadTablespacesAsync(cancellationToken).ConfigureAwait(false))) };
-            if (node is { HasData: false, CopyObstacle: null } && await NeedsOwnConfigurationAsync(link, cancellationToken).ConfigureAwait(false))
+                : node with { CopyObstacle = CopyObstacle.Of(CopyPlace.Find(_options.DataDirectory, await link.ReadTablespacesAsync(cancellationToken))) };
+            if (node is { HasData: false, CopyObstacle: null } && await NeedsOwnConfigurationAsync(link, cancellationToken))
             {
-                node = node with { CopyObstacle = await FindConfigurationObstacleAsync(cancellationToken).ConfigureAwait(false) };
+                node = node with { CopyObstacle = await FindConfigurationObstacleAsync(cancellationToken) };
             }
 
             return new RejoinSituation(
-                node.NextWal < from.OldestWal ? node with { NextWal = await FindNextWalAsync(node, cancellationToken).ConfigureAwait(false) } : node, from);
-        }).ConfigureAwait(false);
+                node.NextWal < from.OldestWal ? node with { NextWal = await FindNextWalAsync(node, cancellationToken) } : node, from);
+        });
     }
 
     public async Task<long> GetCopySizeAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        var link = await LinkAsync(upstream, cancellationToken).ConfigureAwait(false);
-        return await ReachAsync(upstream, () => link.ReadSizeAsync(cancellationToken)).ConfigureAwait(false);
+        var link = await LinkAsync(upstream, cancellationToken);
+        return await ReachAsync(upstream, () => link.ReadSizeAsync(cancellationToken));
     }
 
     public async Task<RejoinResult> RewindAsync(UpstreamAddress upstream, bool keepCopy, CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
-            await RefuseRunning_NeedsGateAsync("rewound", cancellationToken).ConfigureAwait(false);
-            var link = await LinkAsync(upstream, cancellationToken).ConfigureAwait(false);
+            await RefuseRunning_NeedsGateAsync("rewound", cancellationToken);
+            var link = await LinkAsync(upstream, cancellationToken);
 
             // pg_rewind may need WAL from the archive.
             EditAutoConf_NeedsGate(ResumeRestore);
             RememberConfigFile();
             var rewind = new PgRewind(
                 _options.DataDirectory, FindBinDirectory(), FindConfigFile(), Rewinding(), link, Tools(), Owner, _time);
-            var changed = await ReachAsync(upstream, () => rewind.RunAsync(cancellationToken)).ConfigureAwait(false);
-            var inForce = await ConnectionInForceAsync(cancellationToken).ConfigureAwait(false);
+            var changed = await ReachAsync(upstream, () => rewind.RunAsync(cancellationToken));
+            var inForce = await ConnectionInForceAsync(cancellationToken);
             EditAutoConf_NeedsGate(conf => SetUpstream(conf, upstream, inForce));
             DurableFile.Delete(InData(DetachedConnectionFile));
             DurableFile.Write(InData(StandbySignal), "", PrivateFile, Owner);
@@ -134,27 +133,27 @@ internal sealed partial class LocalPostgresServer
     {
         var began = _time.GetTimestamp();
         string? kept;
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
-            await RefuseRunning_NeedsGateAsync("cloned", cancellationToken).ConfigureAwait(false);
+            await RefuseRunning_NeedsGateAsync("cloned", cancellationToken);
             Swap().TakeBack();
             RememberConfigFile();
-            var link = await LinkAsync(upstream, cancellationToken).ConfigureAwait(false);
+            var link = await LinkAsync(upstream, cancellationToken);
             var backup = new BaseBackup(_options.DataDirectory, Rewinding(), link, Tools(), Owner, _time);
 
             // A node that has no configuration of its own gets the upstream's, which says where the upstream listens.
             var hasOwn = (Directory.Exists(_options.DataDirectory) && NodeFiles.Find(_options.DataDirectory).Count > 0)
-                || await ReachAsync(upstream, () => NeedsOwnConfigurationAsync(link, cancellationToken)).ConfigureAwait(false);
-            var listens = hasOwn ? null : await ReachAsync(upstream, () => link.ReadListenAddressesAsync(cancellationToken)).ConfigureAwait(false);
-            var inForce = await ConnectionInForceAsync(cancellationToken).ConfigureAwait(false);
-            var clone = await ReachAsync(upstream, () => backup.CopyAsync(cancellationToken)).ConfigureAwait(false);
+                || await ReachAsync(upstream, () => NeedsOwnConfigurationAsync(link, cancellationToken));
+            var listens = hasOwn ? null : await ReachAsync(upstream, () => link.ReadListenAddressesAsync(cancellationToken));
+            var inForce = await ConnectionInForceAsync(cancellationToken);
+            var clone = await ReachAsync(upstream, () => backup.CopyAsync(cancellationToken));
             EditAutoConf(
                 Path.Combine(clone, PostgresAutoConf.FileName),
                 conf => SetUpstream(conf, upstream, inForce) | (listens is not null && SetOwnAddress(conf, listens, upstream)));
             DurableFile.Delete(Path.Combine(clone, DetachedConnectionFile));
             DurableFile.Write(Path.Combine(clone, StandbySignal), "", PrivateFile, Owner);
-            var wal = keepOld ? null : await KeepWalAsync(link, cancellationToken).ConfigureAwait(false);
+            var wal = keepOld ? null : await KeepWalAsync(link, cancellationToken);
             kept = backup.Swap(keepOld) ?? wal;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -166,16 +165,16 @@ internal sealed partial class LocalPostgresServer
             _gate.Release();
         }
 
-        await SuspendRestoreForStartAsync(cancellationToken).ConfigureAwait(false);
-        await (start ?? StartAsync)(cancellationToken).ConfigureAwait(false);
-        while (await ProbeAsync(cancellationToken).ConfigureAwait(false) is { State: not NodeState.Running } status)
+        await SuspendRestoreForStartAsync(cancellationToken);
+        await (start ?? StartAsync)(cancellationToken);
+        while (await ProbeAsync(cancellationToken) is { State: not NodeState.Running } status)
         {
             if (status.PostmasterPid == 0)
             {
                 throw Unavailable($"ended before its new base backup streamed from {upstream.Name}. Its log is {_options.LogFile}");
             }
 
-            await Task.Delay(StreamingPoll, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(StreamingPoll, _time, cancellationToken);
         }
 
         BaseBackup.RemoveLeftovers(CopyPlace.Find(_options.DataDirectory));
@@ -185,7 +184,7 @@ internal sealed partial class LocalPostgresServer
 
     public async Task CleanUpAfterRejoinAsync(CancellationToken cancellationToken)
     {
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
             if (FindPostmaster() is null)
@@ -193,7 +192,7 @@ internal sealed partial class LocalPostgresServer
                 throw Unavailable("does not run: what a clone left behind may still be needed");
             }
 
-            await Tools().EndLeftoversAsync(cancellationToken).ConfigureAwait(false);
+            await Tools().EndLeftoversAsync(cancellationToken);
             BaseBackup.RemoveLeftovers(CopyPlace.Find(_options.DataDirectory));
             New().RemoveLeftovers();
         }
@@ -206,7 +205,7 @@ internal sealed partial class LocalPostgresServer
     /// <summary>True when an empty data directory will not be started with a postgresql.conf that the base backup brings along.</summary>
     private async Task<bool> NeedsOwnConfigurationAsync(UpstreamLink link, CancellationToken cancellationToken) =>
         CopyPlace.OfData(_options.DataDirectory).IsEmpty
-        && (_options.ConfigFile.Length > 0 || !await link.HasConfigInDataAsync(cancellationToken).ConfigureAwait(false));
+        && (_options.ConfigFile.Length > 0 || !await link.HasConfigInDataAsync(cancellationToken));
 
     /// <summary>Why a base backup would be of no use with this host's configuration files; null when it would run and be reachable.</summary>
     private async Task<string?> FindConfigurationObstacleAsync(CancellationToken cancellationToken)
@@ -215,7 +214,7 @@ internal sealed partial class LocalPostgresServer
         var file = FindConfigFile();
         var obstacle = _options.UpstreamElsewhere || Swap().IsCutShort ? null
             : file.Length == 0 ? $"a base backup brings no postgresql.conf, and this host has none for {_options.DataDirectory}: {Remedy}"
-            : await Trial().FindObstacleOfNewAsync(cancellationToken).ConfigureAwait(false) is { } why ? $"in {file}, {why}: correct it, or {Remedy}"
+            : await Trial().FindObstacleOfNewAsync(cancellationToken) is { } why ? $"in {file}, {why}: correct it, or {Remedy}"
             : null;
         _hasConfigurationObstacle = obstacle is not null;
         return obstacle;
@@ -223,16 +222,15 @@ internal sealed partial class LocalPostgresServer
 
     private async Task WriteDetachmentAsync(string autoConf, CancellationToken cancellationToken)
     {
-        var connection = await _sql.OpenAsync(cancellationToken).ConfigureAwait(false);
-        await using var closing = connection.ConfigureAwait(false);
-        var look = await StandbySnapshot.TakeAsync(connection, cancellationToken).ConfigureAwait(false);
+        await using var connection = await _sql.OpenAsync(cancellationToken);
+        var look = await StandbySnapshot.TakeAsync(connection, cancellationToken);
         if (look.StartupPid == 0)
         {
             throw Unavailable("cannot be detached from its upstream: it is no standby");
         }
 
-        var restores = await PostgresConnection.ScalarAsync(connection, HasRestoreCommandSql, cancellationToken).ConfigureAwait(false) == "True";
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        var restores = await PostgresConnection.ScalarAsync(connection, HasRestoreCommandSql, cancellationToken) == "True";
+        await _gate.WaitAsync(cancellationToken);
         try
         {
             EditAutoConf(autoConf, conf => Detach(conf, look) | (restores && SuspendRestore(conf)), sync: false);
@@ -246,7 +244,7 @@ internal sealed partial class LocalPostgresServer
     /// <summary>Where the WAL ends that a standby received before its start; null when it has received more since.</summary>
     private async Task<Lsn?> FindEndOfWalAsync(NpgsqlConnection connection, int timeline, Lsn replayed, CancellationToken cancellationToken)
     {
-        if (await PostgresConnection.ScalarAsync(connection, $"SELECT ({UnreplayedWal.Sql})::text", cancellationToken).ConfigureAwait(false) is not { } facts)
+        if (await PostgresConnection.ScalarAsync(connection, $"SELECT ({UnreplayedWal.Sql})::text", cancellationToken) is not { } facts)
         {
             return null;
         }
@@ -268,10 +266,10 @@ internal sealed partial class LocalPostgresServer
             return null;
         }
 
-        var upstream = await ReachAsync(link.Upstream, () => link.ReadAsync(cancellationToken)).ConfigureAwait(false);
+        var upstream = await ReachAsync(link.Upstream, () => link.ReadAsync(cancellationToken));
         try
         {
-            var control = await ControlData.ReadAsync(_options.DataDirectory, FindBinDirectory(), Owner, _time, cancellationToken).ConfigureAwait(false);
+            var control = await ControlData.ReadAsync(_options.DataDirectory, FindBinDirectory(), Owner, _time, cancellationToken);
             return Kept().Keep(OwnWal.Read(_options.DataDirectory, control).FilesMissingFrom(upstream), move: false);
         }
         catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException or FormatException)
@@ -315,20 +313,20 @@ internal sealed partial class LocalPostgresServer
     private async Task<PostgresAutoConf> ReadAutoConfAsync(CancellationToken cancellationToken)
     {
         var path = InData(PostgresAutoConf.FileName);
-        return PostgresAutoConf.Parse(File.Exists(path) ? await File.ReadAllTextAsync(path, cancellationToken).ConfigureAwait(false) : "");
+        return PostgresAutoConf.Parse(File.Exists(path) ? await File.ReadAllTextAsync(path, cancellationToken) : "");
     }
 
     /// <summary>primary_conninfo where an operator or Patroni wrote it elsewhere than ALTER SYSTEM does; null when it stands there, or nowhere.</summary>
     private async Task<string?> ConnectionInForceAsync(CancellationToken cancellationToken)
     {
         if (_options.UpstreamElsewhere || !File.Exists(InData("PG_VERSION"))
-            || ExistingConnectionInfo(await ReadAutoConfAsync(cancellationToken).ConfigureAwait(false)) is not null)
+            || ExistingConnectionInfo(await ReadAutoConfAsync(cancellationToken)) is not null)
         {
             return null;
         }
 
-        var text = await AskIfRunningAsync("SELECT setting FROM pg_settings WHERE name = 'primary_conninfo'", cancellationToken).ConfigureAwait(false)
-            ?? await ReadConfiguredAsync("primary_conninfo", cancellationToken).ConfigureAwait(false);
+        var text = await AskIfRunningAsync("SELECT setting FROM pg_settings WHERE name = 'primary_conninfo'", cancellationToken)
+            ?? await ReadConfiguredAsync("primary_conninfo", cancellationToken);
         return text is "" ? null : text;
     }
 
@@ -339,8 +337,8 @@ internal sealed partial class LocalPostgresServer
             return new RejoinNode { HasData = false };
         }
 
-        var control = await ControlData.ReadAsync(_options.DataDirectory, FindBinDirectory(), Owner, _time, cancellationToken).ConfigureAwait(false);
-        var status = await ProbeAsync(cancellationToken).ConfigureAwait(false);
+        var control = await ControlData.ReadAsync(_options.DataDirectory, FindBinDirectory(), Owner, _time, cancellationToken);
+        var status = await ProbeAsync(cancellationToken);
         var node = new RejoinNode
         {
             SystemIdentifier = control.Control.SystemIdentifier.ToString(CultureInfo.InvariantCulture),
@@ -371,9 +369,9 @@ internal sealed partial class LocalPostgresServer
 
     /// <summary>What takes a while to find out, and is asked for only where it decides: a server that runs may have more on disk than it has replayed, and an archive what its upstream has not.</summary>
     private async Task<Lsn?> FindNextWalAsync(RejoinNode node, CancellationToken cancellationToken) =>
-        await Tools().HasRestoreCommandAsync(ConfigArguments, cancellationToken).ConfigureAwait(false) ? null
+        await Tools().HasRestoreCommandAsync(ConfigArguments, cancellationToken) ? null
             : !node.Running ? node.NextWal
-            : OwnWal.Read(_options.DataDirectory, await ControlData.ReadAsync(_options.DataDirectory, FindBinDirectory(), Owner, _time, cancellationToken).ConfigureAwait(false)).End;
+            : OwnWal.Read(_options.DataDirectory, await ControlData.ReadAsync(_options.DataDirectory, FindBinDirectory(), Owner, _time, cancellationToken)).End;
 
     private async Task RefuseRunning_NeedsGateAsync(string what, CancellationToken cancellationToken)
     {
@@ -383,7 +381,7 @@ internal sealed partial class LocalPostgresServer
                 CultureInfo.InvariantCulture, $"runs (postmaster {postmaster.Pid}), so it cannot be {what}: stop it first"));
         }
 
-        await ClearLeftoversAsync(cancellationToken).ConfigureAwait(false);
+        await ClearLeftoversAsync(cancellationToken);
         _child = null;
         _sql.Forget();
     }
@@ -394,9 +392,9 @@ internal sealed partial class LocalPostgresServer
         var work = Rewinding();
         var own = work.Phase != RewindPhase.None ? work.OwnFiles : Swap().IsCutShort ? BaseBackup.OwnFiles(CopyPlace.OfData(_options.DataDirectory)) : _options.DataDirectory;
         var path = Path.Combine(own, PostgresAutoConf.FileName);
-        var conf = PostgresAutoConf.Parse(File.Exists(path) ? await File.ReadAllTextAsync(path, cancellationToken).ConfigureAwait(false) : "");
+        var conf = PostgresAutoConf.Parse(File.Exists(path) ? await File.ReadAllTextAsync(path, cancellationToken) : "");
         var existing = ExistingConnectionInfo(conf)
-            ?? (own == _options.DataDirectory ? await ConnectionInForceAsync(cancellationToken).ConfigureAwait(false) : null);
+            ?? (own == _options.DataDirectory ? await ConnectionInForceAsync(cancellationToken) : null);
         return new UpstreamLink(_options, upstream, BuildConnectionInfo(existing, upstream));
     }
 
@@ -429,7 +427,7 @@ internal sealed partial class LocalPostgresServer
     {
         try
         {
-            return await call().ConfigureAwait(false);
+            return await call();
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {

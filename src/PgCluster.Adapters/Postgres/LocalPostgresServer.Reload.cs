@@ -15,8 +15,8 @@ internal sealed partial class LocalPostgresServer
 
     public async Task SetAsync(IReadOnlyDictionary<string, string> settings, CancellationToken cancellationToken)
     {
-        await EditAndReloadAsync(conf => SetAll(conf, settings), cancellationToken).ConfigureAwait(false);
-        if (FindPostmaster() is not null && await FindIgnoredAsync(settings, cancellationToken).ConfigureAwait(false) is { } ignored)
+        await EditAndReloadAsync(conf => SetAll(conf, settings), cancellationToken);
+        if (FindPostmaster() is not null && await FindIgnoredAsync(settings, cancellationToken) is { } ignored)
         {
             throw Unavailable(ignored);
         }
@@ -33,7 +33,7 @@ internal sealed partial class LocalPostgresServer
 
     private async Task EditAndReloadAsync(Func<PostgresAutoConf, bool> edit, CancellationToken cancellationToken)
     {
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
             if (EditAutoConf_NeedsGate(edit))
@@ -53,10 +53,9 @@ internal sealed partial class LocalPostgresServer
         using var limit = new TimeLimit(ReloadTimeout, _time, cancellationToken);
         try
         {
-            var connection = await _sql.OpenAsync(limit.Token).ConfigureAwait(false);
-            await using (connection.ConfigureAwait(false))
+            await using (var connection = await _sql.OpenAsync(limit.Token))
             {
-                return await ReloadCheck.FindIgnoredAsync(connection, settings, ReloadAsync, _time, limit.Token).ConfigureAwait(false);
+                return await ReloadCheck.FindIgnoredAsync(connection, settings, ReloadAsync, _time, limit.Token);
             }
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
@@ -67,7 +66,7 @@ internal sealed partial class LocalPostgresServer
         async Task ReloadAsync()
         {
             // An ALTER SYSTEM that had read the file before it was written puts the old value back.
-            await EditAndReloadAsync(conf => SetAll(conf, settings), limit.Token).ConfigureAwait(false);
+            await EditAndReloadAsync(conf => SetAll(conf, settings), limit.Token);
             FindPostmaster()?.Signal(UnixSignal.Hangup);
         }
     }
@@ -76,12 +75,12 @@ internal sealed partial class LocalPostgresServer
     /// <param name="mayRestart">Asked only when the reload was ignored.</param>
     private async Task EnforceAsync(IReadOnlyDictionary<string, string> settings, Func<Task<bool>> mayRestart, CancellationToken cancellationToken)
     {
-        var ignored = await FindIgnoredAsync(settings, cancellationToken).ConfigureAwait(false);
-        if (ignored is not null && await mayRestart().ConfigureAwait(false)
-            && await TestConfigurationAsync(ConfigArguments, cancellationToken).ConfigureAwait(false) is not null
-            && await TryRestartStandbyAsync($"it {ignored}", cancellationToken).ConfigureAwait(false))
+        var ignored = await FindIgnoredAsync(settings, cancellationToken);
+        if (ignored is not null && await mayRestart()
+            && await TestConfigurationAsync(ConfigArguments, cancellationToken) is not null
+            && await TryRestartStandbyAsync($"it {ignored}", cancellationToken))
         {
-            ignored = await FindIgnoredAsync(settings, cancellationToken).ConfigureAwait(false);
+            ignored = await FindIgnoredAsync(settings, cancellationToken);
         }
 
         if (ignored is not null)
@@ -94,9 +93,9 @@ internal sealed partial class LocalPostgresServer
     private async Task<bool> TryRestartStandbyAsync(string why, CancellationToken cancellationToken)
     {
         string[]? fallback = null;
-        if (await TestConfigurationAsync(ConfigArguments, cancellationToken).ConfigureAwait(false) is not null)
+        if (await TestConfigurationAsync(ConfigArguments, cancellationToken) is not null)
         {
-            if (await AskIfRunningAsync(FallbackConfiguration.Sql, cancellationToken).ConfigureAwait(false) is not { } settings)
+            if (await AskIfRunningAsync(FallbackConfiguration.Sql, cancellationToken) is not { } settings)
             {
                 return false;
             }
@@ -104,7 +103,7 @@ internal sealed partial class LocalPostgresServer
             var wasInUse = File.Exists(Fallback.File);
             Fallback.Write(settings);
             fallback = PackagedServer.Arguments(PostgresBinaries.ReadMajor(_options.DataDirectory), Fallback.File);
-            if (await TestConfigurationAsync(fallback, cancellationToken).ConfigureAwait(false) is not null)
+            if (await TestConfigurationAsync(fallback, cancellationToken) is not null)
             {
                 if (!wasInUse)
                 {
@@ -117,15 +116,15 @@ internal sealed partial class LocalPostgresServer
 
         using var change = BeginRoleChange();
         PostgresLog.RestartingStandby(_logger, _options.NodeName, why);
-        var postmaster = await RestartAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
-        await WaitUntilAcceptingAsync(postmaster, cancellationToken).ConfigureAwait(false);
+        var postmaster = await RestartAsync().WaitAsync(cancellationToken);
+        await WaitUntilAcceptingAsync(postmaster, cancellationToken);
         return true;
 
         // Not cancelled: the agent takes a cleanly stopped standby for an operator's decision, and leaves it down.
         async Task<ProcessIdentity> RestartAsync()
         {
-            await StopAsync(ShutdownMode.Fast, CancellationToken.None).ConfigureAwait(false);
-            return (await FindOrSpawnAsync(fallback, CancellationToken.None).ConfigureAwait(false)).Postmaster;
+            await StopAsync(ShutdownMode.Fast, CancellationToken.None);
+            return (await FindOrSpawnAsync(fallback, CancellationToken.None)).Postmaster;
         }
     }
 
@@ -134,7 +133,7 @@ internal sealed partial class LocalPostgresServer
     {
         try
         {
-            await Tools().ReadSettingAsync("port", arguments, cancellationToken).ConfigureAwait(false);
+            await Tools().ReadSettingAsync("port", arguments, cancellationToken);
             return null;
         }
         catch (PgClusterException e)
@@ -152,7 +151,7 @@ internal sealed partial class LocalPostgresServer
     {
         try
         {
-            return await Tools().ReadSettingAsync(name, ConfigArguments, cancellationToken).ConfigureAwait(false) is { Length: > 0 } value ? value : null;
+            return await Tools().ReadSettingAsync(name, ConfigArguments, cancellationToken) is { Length: > 0 } value ? value : null;
         }
         catch (PgClusterException)
         {
@@ -171,7 +170,7 @@ internal sealed partial class LocalPostgresServer
         var test = _configurationTest;
         if (test is null || test.Postmaster != postmaster || _time.GetElapsedTime(test.At) > BetweenConfigurationTests)
         {
-            var error = await TestConfigurationAsync(ConfigArguments, cancellationToken).ConfigureAwait(false);
+            var error = await TestConfigurationAsync(ConfigArguments, cancellationToken);
             if (error is null)
             {
                 Fallback.Include(FindConfigFile() is { Length: > 0 } file ? file : InData("postgresql.conf"));

@@ -18,15 +18,14 @@ internal sealed partial class LocalPostgresServer
         using var change = BeginRoleChange();
         try
         {
-            await LeaveArchiveAsync(onlyIfHanging: false, cancellationToken).ConfigureAwait(false);
+            await LeaveArchiveAsync(onlyIfHanging: false, cancellationToken);
             var postmaster = FindPostmaster() ?? throw Unavailable("cannot be promoted: it does not run");
-            var connection = await _sql.OpenAsync(cancellationToken).ConfigureAwait(false);
-            await using (connection.ConfigureAwait(false))
+            await using (var connection = await _sql.OpenAsync(cancellationToken))
             {
-                var wasStandby = await PostgresConnection.ScalarAsync(connection, IsStandby, cancellationToken).ConfigureAwait(false) == "True";
+                var wasStandby = await PostgresConnection.ScalarAsync(connection, IsStandby, cancellationToken) == "True";
                 if (wasStandby)
                 {
-                    await InheritUnarchivedWalAsync(postmaster, connection, cancellationToken).ConfigureAwait(false);
+                    await InheritUnarchivedWalAsync(postmaster, connection, cancellationToken);
 
                     // The same two steps as pg_promote and pg_ctl, which then look ten times a second only.
                     var file = Path.Combine(_options.DataDirectory, "promote");
@@ -39,19 +38,19 @@ internal sealed partial class LocalPostgresServer
 
                     var looked = _time.GetTimestamp();
                     (Lsn Replayed, long Since)? stuck = null;
-                    while (await PostgresConnection.ScalarAsync(connection, IsStandby, cancellationToken).ConfigureAwait(false) == "True")
+                    while (await PostgresConnection.ScalarAsync(connection, IsStandby, cancellationToken) == "True")
                     {
                         if (_time.GetElapsedTime(looked) > BetweenConflicts)
                         {
-                            stuck = await EndConflictsAsync(connection, stuck, cancellationToken).ConfigureAwait(false);
+                            stuck = await EndConflictsAsync(connection, stuck, cancellationToken);
                             looked = _time.GetTimestamp();
                         }
 
-                        await PollDelayAsync(cancellationToken).ConfigureAwait(false);
+                        await PollDelayAsync(cancellationToken);
                     }
                 }
 
-                var text = await PostgresConnection.ScalarAsync(connection, Timeline, cancellationToken).ConfigureAwait(false);
+                var text = await PostgresConnection.ScalarAsync(connection, Timeline, cancellationToken);
                 var timeline = int.Parse(text!, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
                 if (wasStandby)
                 {
@@ -71,7 +70,7 @@ internal sealed partial class LocalPostgresServer
     private async Task<(Lsn Replayed, long Since)?> EndConflictsAsync(NpgsqlConnection connection, (Lsn Replayed, long Since)? before, CancellationToken cancellationToken)
     {
         var inVain = before is { } waits && _time.GetElapsedTime(waits.Since) > _options.LeftoverTimeout / 5;
-        if (await ReplayConflict.EndAsync(connection, inVain, cancellationToken).ConfigureAwait(false) is not { } conflict)
+        if (await ReplayConflict.EndAsync(connection, inVain, cancellationToken) is not { } conflict)
         {
             return null;
         }
@@ -94,25 +93,25 @@ internal sealed partial class LocalPostgresServer
     public async Task FollowAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         var wasRunning = FindPostmaster() is not null;
-        var before = (await ReadAutoConfAsync(cancellationToken).ConfigureAwait(false)).Get("primary_conninfo");
-        await PrepareStandbyAsync(upstream, cancellationToken).ConfigureAwait(false);
+        var before = (await ReadAutoConfAsync(cancellationToken)).Get("primary_conninfo");
+        await PrepareStandbyAsync(upstream, cancellationToken);
         if (!wasRunning)
         {
-            await SuspendRestoreForStartAsync(cancellationToken).ConfigureAwait(false);
+            await SuspendRestoreForStartAsync(cancellationToken);
         }
 
-        await StartAsync(cancellationToken).ConfigureAwait(false);
+        await StartAsync(cancellationToken);
         if (!wasRunning)
         {
             return;
         }
 
-        var conf = await ReadAutoConfAsync(cancellationToken).ConfigureAwait(false);
+        var conf = await ReadAutoConfAsync(cancellationToken);
         var settings = UpstreamSettings.Where(name => conf.Get(name) is not null).ToDictionary(name => name, name => conf.Get(name)!);
-        await EnforceAsync(settings, IsStrandedAsync, cancellationToken).ConfigureAwait(false);
+        await EnforceAsync(settings, IsStrandedAsync, cancellationToken);
         try
         {
-            await LeaveArchiveAsync(onlyIfHanging: before == conf.Get("primary_conninfo"), cancellationToken).ConfigureAwait(false);
+            await LeaveArchiveAsync(onlyIfHanging: before == conf.Get("primary_conninfo"), cancellationToken);
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {
@@ -121,15 +120,15 @@ internal sealed partial class LocalPostgresServer
 
         // A standby that streams may be confirming commits.
         async Task<bool> IsStrandedAsync() => await AskIfRunningAsync(
-            "SELECT count(*) FROM pg_stat_wal_receiver WHERE status = 'streaming'", cancellationToken).ConfigureAwait(false) == "0";
+            "SELECT count(*) FROM pg_stat_wal_receiver WHERE status = 'streaming'", cancellationToken) == "0";
     }
 
     /// <summary><see cref="FollowAsync"/> without the start of a server that does not run.</summary>
     /// <param name="upstream">Where it is to stream from.</param>
     public async Task PrepareStandbyAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        var inForce = await ConnectionInForceAsync(cancellationToken).ConfigureAwait(false);
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        var inForce = await ConnectionInForceAsync(cancellationToken);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
             var running = FindPostmaster();
@@ -170,7 +169,7 @@ internal sealed partial class LocalPostgresServer
 
     public async Task MakePrimaryAsync(CancellationToken cancellationToken)
     {
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
             if (FindPostmaster() is { } postmaster)
@@ -179,7 +178,7 @@ internal sealed partial class LocalPostgresServer
                     CultureInfo.InvariantCulture, $"runs (postmaster {postmaster.Pid}): what it is can only be changed while it is stopped"));
             }
 
-            var control = await ReadControlAsync(cancellationToken).ConfigureAwait(false);
+            var control = await ReadControlAsync(cancellationToken);
             if (control.State != ControlState.ShutDown)
             {
                 // It would go on writing on the timeline it only read, and another server may have done the same.
@@ -198,13 +197,12 @@ internal sealed partial class LocalPostgresServer
     {
         try
         {
-            var connection = await _sql.OpenAsync(cancellationToken).ConfigureAwait(false);
-            await using (connection.ConfigureAwait(false))
+            await using (var connection = await _sql.OpenAsync(cancellationToken))
             {
                 while (true)
                 {
                     var text = await PostgresConnection.ScalarAsync(
-                        connection, "SELECT pg_last_wal_replay_lsn()::text", cancellationToken).ConfigureAwait(false);
+                        connection, "SELECT pg_last_wal_replay_lsn()::text", cancellationToken);
                     if (!Lsn.TryParse(text, out var replayed))
                     {
                         throw Unavailable("replays nothing: it is not a standby");
@@ -216,7 +214,7 @@ internal sealed partial class LocalPostgresServer
                         return replayed;
                     }
 
-                    await PollDelayAsync(cancellationToken).ConfigureAwait(false);
+                    await PollDelayAsync(cancellationToken);
                 }
             }
         }

@@ -31,20 +31,20 @@ internal sealed partial class LocalPostgresServer
     public async Task<bool> SuspendRestoreCommandAsync(CancellationToken cancellationToken)
     {
         const string Sql = $"{HasRestoreCommandSql} AND (NOT pg_is_in_recovery() OR EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'))";
-        if (await AskIfRunningAsync(Sql, cancellationToken).ConfigureAwait(false) != "True")
+        if (await AskIfRunningAsync(Sql, cancellationToken) != "True")
         {
             return false;
         }
 
-        await EditAndReloadAsync(SuspendRestore, cancellationToken).ConfigureAwait(false);
+        await EditAndReloadAsync(SuspendRestore, cancellationToken);
         return true;
     }
 
     public async Task ResumeRestoreCommandAsync(TimeSpan hold, CancellationToken cancellationToken)
     {
-        if (IsDue() && (await ReadAutoConfAsync(cancellationToken).ConfigureAwait(false)).Has(RestoreCommand, SuspendedRestoreCommand))
+        if (IsDue() && (await ReadAutoConfAsync(cancellationToken)).Has(RestoreCommand, SuspendedRestoreCommand))
         {
-            await EditAndReloadAsync(conf => IsDue() && ResumeRestore(conf), cancellationToken).ConfigureAwait(false);
+            await EditAndReloadAsync(conf => IsDue() && ResumeRestore(conf), cancellationToken);
         }
 
         bool IsDue() => Volatile.Read(ref _roleChanges) == 0 && (_restoreSuspendedAt == 0 || _time.GetElapsedTime(_restoreSuspendedAt) >= hold);
@@ -77,9 +77,9 @@ internal sealed partial class LocalPostgresServer
     private async Task SuspendRestoreForStartAsync(CancellationToken cancellationToken)
     {
         if (!_options.UpstreamElsewhere && PostgresBinaries.ReadMajor(_options.DataDirectory) >= ReloadsRestoreCommand
-            && await ReadConfiguredAsync(RestoreCommand, cancellationToken).ConfigureAwait(false) is not null)
+            && await ReadConfiguredAsync(RestoreCommand, cancellationToken) is not null)
         {
-            await EditAndReloadAsync(SuspendRestore, cancellationToken).ConfigureAwait(false);
+            await EditAndReloadAsync(SuspendRestore, cancellationToken);
         }
     }
 
@@ -91,31 +91,30 @@ internal sealed partial class LocalPostgresServer
     private async Task LeaveArchiveAsync(bool onlyIfHanging, CancellationToken cancellationToken)
     {
         const string ReplaySql = "SELECT greatest(pg_last_wal_replay_lsn() - redo_lsn, 0)::bigint FROM pg_control_checkpoint()";
-        if (await AskIfRunningAsync($"{HasRestoreCommandSql} AND pg_is_in_recovery()", cancellationToken).ConfigureAwait(false) != "True")
+        if (await AskIfRunningAsync($"{HasRestoreCommandSql} AND pg_is_in_recovery()", cancellationToken) != "True")
         {
             return;
         }
 
         ProcessIdentity? command;
-        var connection = await _sql.OpenAsync(cancellationToken).ConfigureAwait(false);
-        await using (connection.ConfigureAwait(false))
+        await using (var connection = await _sql.OpenAsync(cancellationToken))
         {
-            var standby = await StandbySnapshot.TakeAsync(connection, cancellationToken).ConfigureAwait(false);
+            var standby = await StandbySnapshot.TakeAsync(connection, cancellationToken);
             if (onlyIfHanging && !ProcessTree.ChildrenOf(standby.StartupPid).Any(child => ProcessTree.AgeOf(child) > HangingRestore))
             {
                 return;
             }
 
-            await EditAndReloadAsync(SuspendRestore, cancellationToken).ConfigureAwait(false);
-            var replay = await PostgresConnection.ScalarAsync(connection, ReplaySql, cancellationToken).ConfigureAwait(false);
+            await EditAndReloadAsync(SuspendRestore, cancellationToken);
+            var replay = await PostgresConnection.ScalarAsync(connection, ReplaySql, cancellationToken);
             var patience = RestartTime + TimeSpan.FromSeconds(long.Parse(replay!, CultureInfo.InvariantCulture) / ReplayBytesPerSecond);
-            command = await UpstreamDetachment.WaitForReloadAsync(connection, standby, patience, _time, cancellationToken).ConfigureAwait(false);
+            command = await UpstreamDetachment.WaitForReloadAsync(connection, standby, patience, _time, cancellationToken);
         }
 
         if (command is { } running)
         {
             var tree = ProcessTree.From(running);
-            if (await TryRestartStandbyAsync("restore_command does not return", cancellationToken).ConfigureAwait(false))
+            if (await TryRestartStandbyAsync("restore_command does not return", cancellationToken))
             {
                 foreach (var process in tree)
                 {
@@ -137,7 +136,7 @@ internal sealed partial class LocalPostgresServer
     {
         try
         {
-            return FindPostmaster() is null ? null : await _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
+            return FindPostmaster() is null ? null : await _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken);
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {

@@ -27,7 +27,7 @@ internal sealed partial class LocalPostgresServer
             WITH victims AS MATERIALIZED (SELECT pid FROM pg_stat_activity s WHERE pid IN ({list}) AND backend_type = 'client backend' AND {AgentRights.MayEnd})
             SELECT count(*) FROM victims WHERE pg_terminate_backend(pid)
             """,
-            _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
+            _options.ConnectTimeout, cancellationToken);
         return int.Parse(count!, CultureInfo.InvariantCulture);
     }
 
@@ -41,7 +41,7 @@ internal sealed partial class LocalPostgresServer
             FROM pg_stat_activity
             WHERE backend_type = 'client backend' AND pid <> pg_backend_pid() AND application_name <> '{PostgresConnection.ApplicationName}' AND {condition}
             """,
-            _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
+            _options.ConnectTimeout, cancellationToken);
         using var document = JsonDocument.Parse(json ?? "[]");
         return [.. document.RootElement.EnumerateArray().Select(row => blank with
         {

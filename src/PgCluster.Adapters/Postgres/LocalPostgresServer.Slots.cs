@@ -25,8 +25,7 @@ internal sealed partial class LocalPostgresServer
     public async Task<bool> ChangeSlotAsync(SlotChange change, CancellationToken cancellationToken)
     {
         var isMade = false;
-        await WithSlotsAsync(async slots => isMade = await slots.ChangeAsync(change, cancellationToken).ConfigureAwait(false))
-            .ConfigureAwait(false);
+        await WithSlotsAsync(async slots => isMade = await slots.ChangeAsync(change, cancellationToken));
         return isMade;
     }
 
@@ -45,12 +44,12 @@ internal sealed partial class LocalPostgresServer
         {
             var marking = Tools().RunAsync(
                 "psql", ["--no-psqlrc", "--no-password", "--quiet", "--command", $"ALTER_REPLICATION_SLOT \"{slot}\" (FAILOVER true)", connection + " replication=database"], environment, budget.Token);
-            while (await Task.WhenAny(marking, Task.Delay(MarkPoll, _time, budget.Token)).ConfigureAwait(false) != marking)
+            while (await Task.WhenAny(marking, Task.Delay(MarkPoll, _time, budget.Token)) != marking)
             {
-                await RunSqlAsync(string.Format(CultureInfo.InvariantCulture, SendAway, slot), _options.ConnectTimeout, budget.Token).ConfigureAwait(false);
+                await RunSqlAsync(string.Format(CultureInfo.InvariantCulture, SendAway, slot), _options.ConnectTimeout, budget.Token);
             }
 
-            await marking.ConfigureAwait(false);
+            await marking;
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -66,14 +65,14 @@ internal sealed partial class LocalPostgresServer
         }
 
         // One in use is no leftover: from PostgreSQL 16 on somebody may read from a standby.
-        var names = (await File.ReadAllTextAsync(InData(FormerSlotsFile), cancellationToken).ConfigureAwait(false)).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        var names = (await File.ReadAllTextAsync(InData(FormerSlotsFile), cancellationToken)).Split('\n', StringSplitOptions.RemoveEmptyEntries);
         var dropped = names.Length == 0 ? null : await RunSqlAsync(
             $"""
             SELECT string_agg(slot_name, ' ') FROM (SELECT slot_name, pg_drop_replication_slot(slot_name) FROM pg_replication_slots s
             WHERE slot_type = 'logical' AND NOT active AND NOT coalesce((to_jsonb(s) ->> 'synced')::boolean, false)
               AND slot_name IN ({string.Join(", ", names.Select(n => $"'{n}'"))}) OFFSET 0) d
             """,
-            _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
+            _options.ConnectTimeout, cancellationToken);
         DurableFile.Delete(InData(FormerSlotsFile));
         return dropped?.Split(' ') ?? [];
     }
@@ -98,7 +97,7 @@ internal sealed partial class LocalPostgresServer
     {
         try
         {
-            await work(new ReplicationSlots((sql, token) => _sql.ScalarAsync(sql, _options.ConnectTimeout, token))).ConfigureAwait(false);
+            await work(new ReplicationSlots((sql, token) => _sql.ScalarAsync(sql, _options.ConnectTimeout, token)));
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {

@@ -26,25 +26,25 @@ internal sealed partial class LocalPostgresServer
 
     public async Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken)
     {
-        var survey = new NodeSurvey { Server = await ProbeAsync(cancellationToken).ConfigureAwait(false), ManagerPrograms = FindManagers() };
+        var survey = new NodeSurvey { Server = await ProbeAsync(cancellationToken), ManagerPrograms = FindManagers() };
         if (survey.Server.Data == DataDirectoryState.Empty)
         {
-            return survey with { NewServer = await SurveyNewAsync(cancellationToken).ConfigureAwait(false), Links = [] };
+            return survey with { NewServer = await SurveyNewAsync(cancellationToken), Links = [] };
         }
 
         string? connection = null;
         if (survey.Server.State is NodeState.Running or NodeState.NotStreaming)
         {
-            using var document = JsonDocument.Parse((await RunSqlAsync(SurveySql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false))!);
+            using var document = JsonDocument.Parse((await RunSqlAsync(SurveySql, _options.ConnectTimeout, cancellationToken))!);
             var root = document.RootElement;
             connection = root.GetProperty("connection").GetString();
             survey = survey with
             {
                 Service = ServiceUnit.OfAnother(CgroupsOf(survey.Server.PostmasterPid), CgroupsOf(Environment.ProcessId)),
-                NextStart = await ReadNextStartAsync(cancellationToken).ConfigureAwait(false),
+                NextStart = await ReadNextStartAsync(cancellationToken),
                 VersionNumber = root.GetProperty("version").GetInt32(),
                 StartedAt = root.GetProperty("started").GetDateTimeOffset(),
-                MissingRights = await AgentRights.ReadMissingAsync(_sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false),
+                MissingRights = await AgentRights.ReadMissingAsync(_sql, _options.ConnectTimeout, cancellationToken),
                 CanBeRewound = root.GetProperty("rewind").GetBoolean(),
                 MaxWalSenders = root.GetProperty("senders").GetInt32(),
                 MaxReplicationSlots = root.GetProperty("slots").GetInt32(),
@@ -53,7 +53,7 @@ internal sealed partial class LocalPostgresServer
             };
         }
 
-        var links = await Task.WhenAll(others.Select(o => LookAcrossAsync(o, connection, cancellationToken))).ConfigureAwait(false);
+        var links = await Task.WhenAll(others.Select(o => LookAcrossAsync(o, connection, cancellationToken)));
         return survey with { Links = links };
     }
 
@@ -63,23 +63,23 @@ internal sealed partial class LocalPostgresServer
 
     private async Task<SurveyedLink> LookAcrossAsync(UpstreamAddress other, string? connection, CancellationToken cancellationToken)
     {
-        var conf = await ReadAutoConfAsync(cancellationToken).ConfigureAwait(false);
+        var conf = await ReadAutoConfAsync(cancellationToken);
         var link = new UpstreamLink(_options, other, BuildConnectionInfo(ExistingConnectionInfo(conf) ?? connection, other));
         return new SurveyedLink(
             other.Name,
-            await WhyNotAsync(() => link.IdentifyAsync(cancellationToken)).ConfigureAwait(false),
+            await WhyNotAsync(() => link.IdentifyAsync(cancellationToken)),
             await WhyNotAsync(async () =>
             {
-                var session = await link.OpenAsync(cancellationToken).ConfigureAwait(false);
-                await session.DisposeAsync().ConfigureAwait(false);
-            }).ConfigureAwait(false));
+                var session = await link.OpenAsync(cancellationToken);
+                await session.DisposeAsync();
+            }));
     }
 
     private static async Task<string?> WhyNotAsync(Func<Task> attempt)
     {
         try
         {
-            await attempt().ConfigureAwait(false);
+            await attempt();
             return null;
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or IOException or System.Net.Sockets.SocketException)

@@ -60,13 +60,13 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     {
         if (FindPostmaster() is not { } postmaster)
         {
-            return await ProbeDownAsync(cancellationToken).ConfigureAwait(false);
+            return await ProbeDownAsync(cancellationToken);
         }
 
         if (IsDeposed())
         {
             // It may answer as a standby, but its WAL has not been compared with the leader's.
-            return await ProbeDownAsync(cancellationToken).ConfigureAwait(false) with
+            return await ProbeDownAsync(cancellationToken) with
             {
                 State = NodeState.Starting,
                 PostmasterPid = postmaster.Pid,
@@ -77,11 +77,11 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
 
         try
         {
-            var json = await _sql.ScalarAsync(ProbeQuery.Sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
-            var status = await WithChecksAsync(ProbeQuery.Parse(json!, postmaster.Pid), json!, cancellationToken).ConfigureAwait(false);
+            var json = await _sql.ScalarAsync(ProbeQuery.Sql, _options.ConnectTimeout, cancellationToken);
+            var status = await WithChecksAsync(ProbeQuery.Parse(json!, postmaster.Pid), json!, cancellationToken);
             if (status.PendingSettings.Count > 0)
             {
-                status = ProbeQuery.WithPending(status, await ReadPendingAsync(cancellationToken).ConfigureAwait(false));
+                status = ProbeQuery.WithPending(status, await ReadPendingAsync(cancellationToken));
             }
 
             if (status.State == NodeState.NotStreaming)
@@ -92,8 +92,8 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
                 status = ProbeQuery.WithUnreplayed(status, json!, _unreplayed, cancellationToken);
             }
 
-            status = await WithArchiveAsync(status, postmaster, cancellationToken).ConfigureAwait(false);
-            status = await WithFallbackAsync(status, postmaster, cancellationToken).ConfigureAwait(false);
+            status = await WithArchiveAsync(status, postmaster, cancellationToken);
+            status = await WithFallbackAsync(status, postmaster, cancellationToken);
             return status with
             {
                 Restoring = IsRestoring(),
@@ -102,7 +102,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
                     : status.PendingSettings,
                 CopyObstacle = KnownCopyObstacle(postmaster),
                 OtherCollations = await _collations.ReadAsync(
-                    postmaster.Pid, _options.DataDirectory, sql => _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken)).ConfigureAwait(false),
+                    postmaster.Pid, _options.DataDirectory, sql => _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken)),
             };
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
@@ -113,8 +113,8 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         catch (Exception e) when (e is NpgsqlException or TimeoutException or JsonException && !cancellationToken.IsCancellationRequested)
         {
             return postmaster.IsRunning
-                ? await ProbeSilentAsync(postmaster, e, cancellationToken).ConfigureAwait(false)
-                : await ProbeDownAsync(cancellationToken).ConfigureAwait(false);
+                ? await ProbeSilentAsync(postmaster, e, cancellationToken)
+                : await ProbeDownAsync(cancellationToken);
         }
     }
 
@@ -126,20 +126,20 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
-        var (postmaster, isNew) = await FindOrSpawnAsync(null, cancellationToken).ConfigureAwait(false);
+        var (postmaster, isNew) = await FindOrSpawnAsync(null, cancellationToken);
         try
         {
-            await WaitUntilAcceptingAsync(postmaster, cancellationToken).ConfigureAwait(false);
+            await WaitUntilAcceptingAsync(postmaster, cancellationToken);
         }
         catch (PgClusterException) when (isNew && !postmaster.IsRunning)
         {
-            if (!await RemoveSocketLocksAsync(cancellationToken).ConfigureAwait(false) & !await RaiseLimitsAsync(cancellationToken).ConfigureAwait(false))
+            if (!await RemoveSocketLocksAsync(cancellationToken) & !await RaiseLimitsAsync(cancellationToken))
             {
                 throw;
             }
 
-            (postmaster, _) = await FindOrSpawnAsync(null, cancellationToken).ConfigureAwait(false);
-            await WaitUntilAcceptingAsync(postmaster, cancellationToken).ConfigureAwait(false);
+            (postmaster, _) = await FindOrSpawnAsync(null, cancellationToken);
+            await WaitUntilAcceptingAsync(postmaster, cancellationToken);
         }
 
         if (isNew)
@@ -160,14 +160,14 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
                     ShutdownCheckpoint.WaitAsync(postmaster, _options.DataDirectory, FindBinDirectory, _time, cancellationToken),
                 ShutdownMode.Fast => WaitForExitWithoutArchiverAsync(postmaster, cancellationToken),
                 _ => WaitForExitAsync(postmaster, cancellationToken),
-            }).ConfigureAwait(false);
+            });
         }
 
-        var control = await ReadControlAsync(cancellationToken).ConfigureAwait(false);
+        var control = await ReadControlAsync(cancellationToken);
         if (!control.IsClean)
         {
             // Backends of a killed postmaster may still write for a moment; only when they are gone the server is.
-            await WaitForBackendsAsync(cancellationToken).ConfigureAwait(false);
+            await WaitForBackendsAsync(cancellationToken);
         }
 
         _sql.Forget();
@@ -182,10 +182,10 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     public async Task<bool> IsPrimaryAsync(string host, int port, CancellationToken cancellationToken)
     {
         var sql = new PostgresConnection(_options with { Host = host, Port = port, Password = null }, _time, _logger, isElsewhere: true);
-        await using var guard = sql.ConfigureAwait(false);
+        await using var guard = sql;
         try
         {
-            return await sql.ScalarAsync("SELECT pg_is_in_recovery()::text", _options.ConnectTimeout, cancellationToken).ConfigureAwait(false) == "false";
+            return await sql.ScalarAsync("SELECT pg_is_in_recovery()::text", _options.ConnectTimeout, cancellationToken) == "false";
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or IOException or System.Net.Sockets.SocketException)
         {
@@ -196,12 +196,11 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     public async Task<SourcePointer?> ReadPointerAsync(string database, CancellationToken cancellationToken)
     {
         const string Sql = "SELECT current_state::text || ' ' || coalesce(run_id::text, '') FROM pgcluster_switchover.state";
-        var sql = new PostgresConnection(_options with { Database = database }, _time, _logger);
-        await using (sql.ConfigureAwait(false))
+        await using (var sql = new PostgresConnection(_options with { Database = database }, _time, _logger))
         {
             try
             {
-                var row = await sql.ScalarAsync(Sql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
+                var row = await sql.ScalarAsync(Sql, _options.ConnectTimeout, cancellationToken);
                 return row?.Split(' ', 2) is [var state, var run] ? new SourcePointer(state, Guid.TryParse(run, out var id) ? id : null) : null;
             }
             catch (PostgresException e)
@@ -220,7 +219,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     public async ValueTask DisposeAsync()
     {
         LetGoOfListeners();
-        await _sql.DisposeAsync().ConfigureAwait(false);
+        await _sql.DisposeAsync();
         _gate.Dispose();
     }
 
@@ -228,7 +227,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     {
         try
         {
-            return await _sql.ScalarAsync(ProbeQuery.PendingSql, _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
+            return await _sql.ScalarAsync(ProbeQuery.PendingSql, _options.ConnectTimeout, cancellationToken);
         }
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
         {
@@ -241,7 +240,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         var status = new PostgresStatus { State = NodeState.Unknown };
         try
         {
-            var control = await ReadControlAsync(cancellationToken).ConfigureAwait(false);
+            var control = await ReadControlAsync(cancellationToken);
 
             // A base backup carries its source's pg_control: it has never run, let alone crashed.
             var isFreshBackup = !control.IsClean && File.Exists(InData("backup_label"));
@@ -270,7 +269,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         {
             // Checked again, because an operator who has corrected the files adds the node again at once.
             return status.Data == DataDirectoryState.Empty && _hasConfigurationObstacle
-                ? status with { CopyObstacle = await FindConfigurationObstacleAsync(cancellationToken).ConfigureAwait(false) }
+                ? status with { CopyObstacle = await FindConfigurationObstacleAsync(cancellationToken) }
                 : status;
         }
         catch (PgClusterException)
@@ -302,7 +301,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         // 57P03: it said itself that it is starting up or shutting down. Before it listens, only its own file says so.
         var isStarting = cause is PostgresException { SqlState: PostgresErrorCodes.CannotConnectNow }
             || file is null || file.Pid != postmaster.Pid || file.Status != "ready";
-        var down = await ProbeDownAsync(cancellationToken).ConfigureAwait(false);
+        var down = await ProbeDownAsync(cancellationToken);
         return down with
         {
             State = isStarting ? NodeState.Starting : NodeState.Unknown,
@@ -347,8 +346,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     {
         var exit = WaitForExitAsync(postmaster, cancellationToken);
         var archiver = await ShutdownCheckpoint
-            .WaitForAllButArchiverAsync(postmaster, exit, _options.DataDirectory, FindBinDirectory, _time, cancellationToken)
-            .ConfigureAwait(false);
+            .WaitForAllButArchiverAsync(postmaster, exit, _options.DataDirectory, FindBinDirectory, _time, cancellationToken);
         if (archiver?.Signal(UnixSignal.Kill) == true)
         {
             PostgresLog.ArchiverEnded(_logger, _options.NodeName);
@@ -362,17 +360,17 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
             }
         }
 
-        await exit.ConfigureAwait(false);
+        await exit;
     }
 
     /// <param name="fallback">The arguments that name the fallback configuration; null for the server's own.</param>
     private async Task<(ProcessIdentity Postmaster, bool IsNew)> FindOrSpawnAsync(string[]? fallback, CancellationToken cancellationToken)
     {
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         try
         {
             return FindPostmaster() is { } running ? (running, false)
-                : (await Spawn_NeedsGateAsync(fallback, cancellationToken).ConfigureAwait(false), true);
+                : (await Spawn_NeedsGateAsync(fallback, cancellationToken), true);
         }
         finally
         {
@@ -388,7 +386,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         }
 
         LetGoOfListeners();
-        await ClearLeftoversAsync(cancellationToken).ConfigureAwait(false);
+        await ClearLeftoversAsync(cancellationToken);
         Mark.Remove();
         if (File.Exists(InData(StandbySignal)))
         {
@@ -416,7 +414,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
                 // PostgreSQL would tell systemd of its own starts and stops in this service's name.
                 Environment = new Dictionary<string, string?> { ["NOTIFY_SOCKET"] = null },
             },
-            _options.LogFile, cancellationToken).ConfigureAwait(false);
+            _options.LogFile, cancellationToken);
         var pid = process.Id;
         var exit = process.WaitForExitAsync(CancellationToken.None);
 
@@ -447,7 +445,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
 
                 try
                 {
-                    await _sql.ScalarAsync("SELECT 1", _options.ConnectTimeout, cancellationToken).ConfigureAwait(false);
+                    await _sql.ScalarAsync("SELECT 1", _options.ConnectTimeout, cancellationToken);
                     return;
                 }
                 catch (PostgresException e) when (e.SqlState != PostgresErrorCodes.CannotConnectNow)
@@ -461,7 +459,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
                 }
             }
 
-            await PollDelayAsync(cancellationToken).ConfigureAwait(false);
+            await PollDelayAsync(cancellationToken);
         }
     }
 
@@ -490,10 +488,10 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
                     $"cannot be started: its postmaster {file.Pid} is dead, but its parent, process {stat.ParentPid}, has not taken notice for {_options.LeftoverTimeout.TotalSeconds:0.###} s, and until then PostgreSQL takes it for alive"));
             }
 
-            await Task.Delay(LeftoverPoll, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(LeftoverPoll, _time, cancellationToken);
         }
 
-        await WaitForBackendsAsync(cancellationToken).ConfigureAwait(false);
+        await WaitForBackendsAsync(cancellationToken);
 
         // A power cut leaves it empty or full of zeros. No process works in the data directory, so none is about to write it.
         if (File.Exists(InData(PostmasterFile.FileName)) && PostmasterFile.Read(_options.DataDirectory) is null)
@@ -506,7 +504,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     /// <summary>Only after a failed start: finding the socket directories takes as long as a start. False when no file was stale.</summary>
     private async Task<bool> RemoveSocketLocksAsync(CancellationToken cancellationToken)
     {
-        var directories = await ReadConfiguredAsync("unix_socket_directories", cancellationToken).ConfigureAwait(false);
+        var directories = await ReadConfiguredAsync("unix_socket_directories", cancellationToken);
         try
         {
             var removed = directories is null || DataDirectoryProcesses.FindAll(_options.DataDirectory).Count > 0 ? []
@@ -536,7 +534,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
                 throw Unavailable($"has no postmaster, but processes of it still run: {pids}");
             }
 
-            await Task.Delay(LeftoverPoll, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(LeftoverPoll, _time, cancellationToken);
         }
     }
 
@@ -544,7 +542,7 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
     {
         try
         {
-            return await _sql.ScalarAsync(sql, timeout, cancellationToken).ConfigureAwait(false);
+            return await _sql.ScalarAsync(sql, timeout, cancellationToken);
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {

@@ -34,7 +34,7 @@ internal sealed class NewCluster
     /// <summary>Runs initdb and gives roles their passwords. Nothing is left when it fails.</summary>
     internal async Task MakeAsync(NewServerOrder order, string superuser, string statements, RejoinTools tools, CancellationToken cancellationToken)
     {
-        await tools.EndLeftoversAsync(cancellationToken).ConfigureAwait(false);
+        await tools.EndLeftoversAsync(cancellationToken);
         RemoveLeftovers();
         PrivateDirectory.Create(_work, _owner);
         try
@@ -43,18 +43,18 @@ internal sealed class NewCluster
             await tools.RunAsync(
                 "initdb",
                 ["--pgdata=" + Made, "--username=" + superuser, "--encoding=" + order.Encoding, "--locale=" + order.Locale, "--lc-messages=C", "--data-checksums", "--auth=reject", "--no-instructions"],
-                new Dictionary<string, string?>(), cancellationToken).ConfigureAwait(false);
+                new Dictionary<string, string?>(), cancellationToken);
             if (statements.Length > 0)
             {
                 // Without a server that anybody could reach meanwhile.
                 await tools.RunAsync(
                     "postgres", ["--single", "-D", Made, "-c", "exit_on_error=on", "-c", "log_min_error_statement=panic", "postgres"],
-                    new Dictionary<string, string?>(), cancellationToken, statements).ConfigureAwait(false);
+                    new Dictionary<string, string?>(), cancellationToken, statements);
             }
 
             var conf = Path.Combine(Made, "postgresql.conf");
             var own = $"\n# What the cluster needs: the last word on a setting counts.\n{string.Join('\n', order.Settings)}\n";
-            DurableFile.Write(conf, await File.ReadAllTextAsync(conf, cancellationToken).ConfigureAwait(false) + own, PrivateFile, _owner);
+            DurableFile.Write(conf, await File.ReadAllTextAsync(conf, cancellationToken) + own, PrivateFile, _owner);
             DurableFile.Write(
                 Path.Combine(Made, "pg_hba.conf"), $"# Made with the cluster, for its nodes and poolers. Add a line for each host that applications come from.\n{string.Join('\n', order.Access)}\n", PrivateFile, _owner);
         }

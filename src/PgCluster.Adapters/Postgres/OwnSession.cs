@@ -36,10 +36,9 @@ internal static class OwnSession
         if (StatementFor(connection.PostgreSqlVersion.Major) is { } sql)
         {
             // The driver passes no token: a server that has frozen meanwhile must not hold this for ever.
-            var command = new NpgsqlCommand(sql, connection) { CommandTimeout = Math.Max(1, connection.ConnectionTimeout) };
-            await using (command.ConfigureAwait(false))
+            await using (var command = new NpgsqlCommand(sql, connection) { CommandTimeout = Math.Max(1, connection.ConnectionTimeout) })
             {
-                await command.ExecuteNonQueryAsync().ConfigureAwait(false);
+                await command.ExecuteNonQueryAsync();
             }
         }
     }

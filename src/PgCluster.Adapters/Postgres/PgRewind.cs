@@ -27,23 +27,22 @@ internal sealed class PgRewind(
     /// <returns>False when there was nothing to take back.</returns>
     internal async Task<bool> RunAsync(CancellationToken cancellationToken)
     {
-        await tools.EndLeftoversAsync(cancellationToken).ConfigureAwait(false);
+        await tools.EndLeftoversAsync(cancellationToken);
 
         // Up to 15 a source whose first checkpoint after its promotion is not done yet still says the old timeline: pg_rewind would find nothing to do.
-        var connection = await link.OpenAsync(cancellationToken).ConfigureAwait(false);
-        await using (connection.ConfigureAwait(false))
+        await using (var connection = await link.OpenAsync(cancellationToken))
         {
-            if (await PostgresConnection.ScalarAsync(connection, "SELECT pg_is_in_recovery()", cancellationToken).ConfigureAwait(false) == "True")
+            if (await PostgresConnection.ScalarAsync(connection, "SELECT pg_is_in_recovery()", cancellationToken) == "True")
             {
                 throw new PgClusterException(Reason.PostgresUnavailable, $"{link.Upstream.Name} is a standby: a rewind needs a primary as its source.");
             }
 
-            await PostgresConnection.ScalarAsync(connection, "CHECKPOINT", cancellationToken).ConfigureAwait(false);
+            await PostgresConnection.ScalarAsync(connection, "CHECKPOINT", cancellationToken);
         }
 
         if (_work.Phase is RewindPhase.Rewinding or RewindPhase.Rewound)
         {
-            await RefuseAnotherSourceAsync(cancellationToken).ConfigureAwait(false);
+            await RefuseAnotherSourceAsync(cancellationToken);
         }
 
         if (_work.Phase == RewindPhase.None)
@@ -58,8 +57,8 @@ internal sealed class PgRewind(
 
         if (_work.Phase == RewindPhase.Recovering)
         {
-            await ShutDownCleanAsync(cancellationToken).ConfigureAwait(false);
-            await SaveAsync(cancellationToken).ConfigureAwait(false);
+            await ShutDownCleanAsync(cancellationToken);
+            await SaveAsync(cancellationToken);
             _work.Enter(RewindPhase.Rewinding, owner);
         }
         else if (_work.Phase == RewindPhase.Rewinding)
@@ -69,7 +68,7 @@ internal sealed class PgRewind(
 
         if (_work.Phase == RewindPhase.Rewinding)
         {
-            await RewindAsync(cancellationToken).ConfigureAwait(false);
+            await RewindAsync(cancellationToken);
 
             // pg_rewind removes it as one of its last steps.
             _mark.Set();
@@ -80,7 +79,7 @@ internal sealed class PgRewind(
         var changed = !File.Exists(SavedControl) || !File.ReadAllBytes(ControlPath).AsSpan().SequenceEqual(File.ReadAllBytes(SavedControl));
         if (!changed)
         {
-            await CutReceivedAsync(cancellationToken).ConfigureAwait(false);
+            await CutReceivedAsync(cancellationToken);
         }
 
         return changed;
@@ -122,8 +121,7 @@ internal sealed class PgRewind(
     private async Task ShutDownCleanAsync(CancellationToken cancellationToken)
     {
         // A server that was shut down during crash recovery has no minimum recovery point: pg_rewind would miss its WAL after the checkpoint.
-        var (control, minRecovery, _, _, _, _) = await ControlData.ReadAsync(dataDirectory, binDirectory, owner, time, cancellationToken)
-            .ConfigureAwait(false);
+        var (control, minRecovery, _, _, _, _) = await ControlData.ReadAsync(dataDirectory, binDirectory, owner, time, cancellationToken);
         if (control.State == ControlState.ShutDown || (control.IsClean && minRecovery != Lsn.Zero))
         {
             return;
@@ -137,7 +135,7 @@ internal sealed class PgRewind(
         {
             // Its lock file keeps other servers from starting meanwhile.
             await tools.RunAsync(
-                "postgres", ["--single", .. _serverArguments, "-D", dataDirectory, "template1"], new Dictionary<string, string?>(), cancellationToken).ConfigureAwait(false);
+                "postgres", ["--single", .. _serverArguments, "-D", dataDirectory, "template1"], new Dictionary<string, string?>(), cancellationToken);
         }
         finally
         {
@@ -147,8 +145,8 @@ internal sealed class PgRewind(
 
     private async Task SaveAsync(CancellationToken cancellationToken)
     {
-        var control = await ControlData.ReadAsync(dataDirectory, binDirectory, owner, time, cancellationToken).ConfigureAwait(false);
-        var upstream = await link.ReadAsync(cancellationToken).ConfigureAwait(false);
+        var control = await ControlData.ReadAsync(dataDirectory, binDirectory, owner, time, cancellationToken);
+        var upstream = await link.ReadAsync(cancellationToken);
         var own = OwnWal.Read(dataDirectory, control);
         var fork = own.History.ForkFrom(upstream.History)?.Lsn ?? Lsn.Zero;
         if (Directory.Exists(_work.Wal))
@@ -172,8 +170,8 @@ internal sealed class PgRewind(
     /// <summary>What an earlier try copied is of no use where the timeline it came from was given up: a clone is.</summary>
     private async Task RefuseAnotherSourceAsync(CancellationToken cancellationToken)
     {
-        var saved = await File.ReadAllTextAsync(SourceFile, cancellationToken).ConfigureAwait(false);
-        var upstream = await link.ReadAsync(cancellationToken).ConfigureAwait(false);
+        var saved = await File.ReadAllTextAsync(SourceFile, cancellationToken);
+        var upstream = await link.ReadAsync(cancellationToken);
         if (!Line(upstream.History).StartsWith(saved, StringComparison.Ordinal))
         {
             throw new PgClusterException(
@@ -209,19 +207,19 @@ internal sealed class PgRewind(
 
         // It learned to look for the configuration elsewhere in version 15.
         var canAsk = _configFile.Length == 0 || PostgresBinaries.ReadMajor(dataDirectory) >= 15;
-        string[] archive = canAsk && await tools.HasRestoreCommandAsync(_serverArguments, cancellationToken).ConfigureAwait(false) ? ["--restore-target-wal", .. _configFile] : [];
+        string[] archive = canAsk && await tools.HasRestoreCommandAsync(_serverArguments, cancellationToken) ? ["--restore-target-wal", .. _configFile] : [];
         await tools.RunAsync(
             "pg_rewind",
             ["--target-pgdata=" + dataDirectory, "--source-server=" + source, "--no-ensure-shutdown", .. archive],
-            environment, cancellationToken).ConfigureAwait(false);
+            environment, cancellationToken);
     }
 
     /// <summary>pg_rewind counts only what a standby has replayed; what it merely received stands in the way as well.</summary>
     private async Task CutReceivedAsync(CancellationToken cancellationToken)
     {
-        var control = await ControlData.ReadAsync(dataDirectory, binDirectory, owner, time, cancellationToken).ConfigureAwait(false);
+        var control = await ControlData.ReadAsync(dataDirectory, binDirectory, owner, time, cancellationToken);
         var own = OwnWal.Read(dataDirectory, control);
-        var upstream = await link.ReadAsync(cancellationToken).ConfigureAwait(false);
+        var upstream = await link.ReadAsync(cancellationToken);
         if (own.History.ForkFrom(upstream.History) is { Lsn: { } fork } && own.End > fork)
         {
             own.CutAt(fork);

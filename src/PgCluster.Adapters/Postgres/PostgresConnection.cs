@@ -84,7 +84,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
         using var deadline = new TimeLimit(_options.ConnectTimeout, _time, cancellationToken);
         try
         {
-            return await OpenPooledAsync(deadline.Token).ConfigureAwait(false);
+            return await OpenPooledAsync(deadline.Token);
         }
         catch (NpgsqlException e) when (e.InnerException is NpgsqlException { InnerException: null } noPassword and not PostgresException)
         {
@@ -105,7 +105,7 @@ internal sealed class PostgresConnection : IAsyncDisposable
         try
         {
             // A frozen server swallows a cancellation with its statement: the wait ends here whatever the driver does.
-            return await ScalarOnPooledAsync(sql, deadline.Token).WaitAsync(deadline.Token).ConfigureAwait(false);
+            return await ScalarOnPooledAsync(sql, deadline.Token).WaitAsync(deadline.Token);
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
@@ -115,10 +115,9 @@ internal sealed class PostgresConnection : IAsyncDisposable
 
     internal static async Task<string?> ScalarAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken)
     {
-        var command = new NpgsqlCommand(sql, connection);
-        await using (command.ConfigureAwait(false))
+        await using (var command = new NpgsqlCommand(sql, connection))
         {
-            return await command.ExecuteScalarAsync(cancellationToken).ConfigureAwait(false) switch
+            return await command.ExecuteScalarAsync(cancellationToken) switch
             {
                 null or DBNull => null,
                 string text => text,
@@ -147,18 +146,17 @@ internal sealed class PostgresConnection : IAsyncDisposable
     {
         try
         {
-            return await _source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+            return await _source.OpenConnectionAsync(cancellationToken);
         }
         catch (NpgsqlException e) when (_withoutTls is not null && e.Message.StartsWith("SSL connection requested", StringComparison.Ordinal))
         {
-            var plain = _withoutTls();
-            await using (plain.ConfigureAwait(false))
+            await using (var plain = _withoutTls())
             {
-                await (await plain.OpenConnectionAsync(cancellationToken).ConfigureAwait(false)).DisposeAsync().ConfigureAwait(false);
+                await (await plain.OpenConnectionAsync(cancellationToken)).DisposeAsync();
             }
 
             // The server has begun to accept logins meanwhile.
-            return await _source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
+            return await _source.OpenConnectionAsync(cancellationToken);
         }
     }
 
@@ -166,12 +164,11 @@ internal sealed class PostgresConnection : IAsyncDisposable
     {
         for (var attempt = 1; ; attempt++)
         {
-            var connection = await OpenAsync(cancellationToken).ConfigureAwait(false);
-            await using (connection.ConfigureAwait(false))
+            await using (var connection = await OpenAsync(cancellationToken))
             {
                 try
                 {
-                    return await ScalarAsync(connection, sql, cancellationToken).ConfigureAwait(false);
+                    return await ScalarAsync(connection, sql, cancellationToken);
                 }
                 catch (NpgsqlException e) when (attempt == 1 && (connection.FullState & ConnectionState.Open) == 0 && _isGone?.Invoke() != true)
                 {

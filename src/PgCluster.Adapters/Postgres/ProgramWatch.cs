@@ -52,8 +52,7 @@ internal sealed class ProgramWatch(TimeProvider time)
         try
         {
             var command = new ProgramCommand(program, ["--version"]) { Account = owner, WorkingDirectory = "/" };
-            var said = await ProgramRunner.RunCheckedAsync(command, Reason.MissingProgram, VersionTimeout, time, CancellationToken.None)
-                .ConfigureAwait(false);
+            var said = await ProgramRunner.RunCheckedAsync(command, Reason.MissingProgram, VersionTimeout, time, CancellationToken.None);
             return said.Split("(PostgreSQL)", 2)[^1].Trim().Split(' ')[0];
         }
         catch (PgClusterException)

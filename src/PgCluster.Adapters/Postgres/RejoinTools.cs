@@ -25,7 +25,7 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
             Input = input,
             Environment = new Dictionary<string, string?>(environment) { [Mark] = dataDirectory, ["LC_ALL"] = "C" },
         };
-        var result = await ProgramRunner.RunAsync(command, Timeout.InfiniteTimeSpan, time, cancellationToken).ConfigureAwait(false);
+        var result = await ProgramRunner.RunAsync(command, Timeout.InfiniteTimeSpan, time, cancellationToken);
         if (result.ExitCode == 0)
         {
             return result.Output;
@@ -45,13 +45,13 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
     /// <summary>Whether the server can get WAL from an archive.</summary>
     /// <param name="configuration">postgres' arguments that name its configuration file, where that lies elsewhere than in the data directory.</param>
     internal async Task<bool> HasRestoreCommandAsync(IReadOnlyList<string> configuration, CancellationToken cancellationToken) =>
-        (await ReadSettingAsync("restore_command", configuration, cancellationToken).ConfigureAwait(false)).Length > 0;
+        (await ReadSettingAsync("restore_command", configuration, cancellationToken)).Length > 0;
 
     /// <summary>A setting as the server would start with it.</summary>
     /// <param name="name">The setting.</param>
     /// <param name="configuration">See <see cref="HasRestoreCommandAsync"/>.</param>
     internal async Task<string> ReadSettingAsync(string name, IReadOnlyList<string> configuration, CancellationToken cancellationToken) =>
-        (await RunAsync("postgres", ["-D", dataDirectory, .. configuration, "-C", name], new Dictionary<string, string?>(), cancellationToken).ConfigureAwait(false)).Trim();
+        (await RunAsync("postgres", ["-D", dataDirectory, .. configuration, "-C", name], new Dictionary<string, string?>(), cancellationToken)).Trim();
 
     /// <summary>Ends what an agent that died left running on this data directory.</summary>
     internal async Task EndLeftoversAsync(CancellationToken cancellationToken)
@@ -64,7 +64,7 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
                 process.Signal(UnixSignal.Kill);
             }
 
-            await Task.Delay(KillPoll, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(KillPoll, time, cancellationToken);
         }
     }
 }

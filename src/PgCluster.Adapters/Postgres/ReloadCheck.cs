@@ -38,30 +38,30 @@ internal static class ReloadCheck
     {
         var wanted = settings.ToDictionary(setting => setting.Key.ToLowerInvariant(), setting => setting.Value, StringComparer.Ordinal);
         var (began, patience, loaded) = (time.GetTimestamp(), Patience, (string?)null);
-        while (await AskAsync(Mismatch, string.Join('\n', wanted.Keys), string.Join('\n', wanted.Values)).ConfigureAwait(false) is { } name)
+        while (await AskAsync(Mismatch, string.Join('\n', wanted.Keys), string.Join('\n', wanted.Values)) is { } name)
         {
             if (time.GetElapsedTime(began) < patience)
             {
-                await Task.Delay(Poll, time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(Poll, time, cancellationToken);
             }
-            else if (await ReadErrorsAsync(name).ConfigureAwait(false) is { } errors)
+            else if (await ReadErrorsAsync(name) is { } errors)
             {
                 return $"ignored the reload that sets {name}: {errors}. Correct the file";
             }
-            else if (loaded is not null && await AskAsync(Respelled, name, loaded).ConfigureAwait(false) == "True")
+            else if (loaded is not null && await AskAsync(Respelled, name, loaded) == "True")
             {
                 wanted.Remove(name);
             }
             else if (time.GetElapsedTime(began) > Timeout)
             {
-                var source = await AskAsync("SELECT source FROM pg_settings WHERE lower(name) = $1", name).ConfigureAwait(false);
+                var source = await AskAsync("SELECT source FROM pg_settings WHERE lower(name) = $1", name);
                 return $"keeps its value of {name} (source: {source}) after a reload. The server log has the reason";
             }
             else
             {
-                loaded ??= await AskAsync("SELECT pg_conf_load_time()::text").ConfigureAwait(false);
+                loaded ??= await AskAsync("SELECT pg_conf_load_time()::text");
                 patience = time.GetElapsedTime(began) * 2;
-                await reload().ConfigureAwait(false);
+                await reload();
             }
         }
 
@@ -71,7 +71,7 @@ internal static class ReloadCheck
         {
             try
             {
-                return await AskAsync(Errors, name).ConfigureAwait(false);
+                return await AskAsync(Errors, name);
             }
             catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
             {
@@ -81,15 +81,14 @@ internal static class ReloadCheck
 
         async Task<string?> AskAsync(string sql, params string[] parameters)
         {
-            var command = new NpgsqlCommand(sql, connection);
-            await using (command.ConfigureAwait(false))
+            await using (var command = new NpgsqlCommand(sql, connection))
             {
                 foreach (var parameter in parameters)
                 {
                     command.Parameters.Add(new NpgsqlParameter<string> { TypedValue = parameter });
                 }
 
-                return await command.ExecuteScalarAsync(cancellationToken).ConfigureAwait(false) switch
+                return await command.ExecuteScalarAsync(cancellationToken) switch
                 {
                     null or DBNull => null,
                     var value => value.ToString(),

@@ -31,7 +31,7 @@ internal static class ReplayConflict
     /// <param name="inVain">True when cancelling was not enough: a session that waits for its client to read does not hear of it.</param>
     internal static async Task<(Lsn Replayed, int Ended)?> EndAsync(NpgsqlConnection connection, bool inVain, CancellationToken cancellationToken) =>
         (await PostgresConnection.ScalarAsync(
-            connection, inVain ? Sql.Replace("pg_cancel_backend", "pg_terminate_backend", StringComparison.Ordinal) : Sql, cancellationToken).ConfigureAwait(false))?.Split(' ') is [var replayed, var ended]
+            connection, inVain ? Sql.Replace("pg_cancel_backend", "pg_terminate_backend", StringComparison.Ordinal) : Sql, cancellationToken))?.Split(' ') is [var replayed, var ended]
             ? (Lsn.Parse(replayed), int.Parse(ended, System.Globalization.CultureInfo.InvariantCulture))
             : null;
 }

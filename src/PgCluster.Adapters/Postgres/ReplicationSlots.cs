@@ -23,32 +23,32 @@ internal sealed class ReplicationSlots
     internal async Task EnsureAsync(IEnumerable<string> nodes, CancellationToken cancellationToken)
     {
         var wanted = SlotName.OfAll(nodes).Values.ToHashSet(StringComparer.Ordinal);
-        var there = await ReadAsync(cancellationToken).ConfigureAwait(false);
+        var there = await ReadAsync(cancellationToken);
         foreach (var slot in there.Where(slot => !slot.Active && (slot.Lost || !wanted.Contains(slot.Name))))
         {
-            await ChangeAsync(new SlotChange.Drop(slot.Name), cancellationToken).ConfigureAwait(false);
+            await ChangeAsync(new SlotChange.Drop(slot.Name), cancellationToken);
         }
 
         foreach (var name in wanted.Except(there.Where(slot => slot.Active || !slot.Lost).Select(slot => slot.Name)))
         {
-            await ChangeAsync(new SlotChange.Create(name), cancellationToken).ConfigureAwait(false);
+            await ChangeAsync(new SlotChange.Create(name), cancellationToken);
         }
     }
 
     internal async Task AdvanceAsync(IReadOnlyList<ReplicationSlot> primarySlots, CancellationToken cancellationToken)
     {
         const string RestartPoint = "SELECT redo_lsn::text FROM pg_control_checkpoint() WHERE pg_is_in_recovery()";
-        if (!Lsn.TryParse(await _run(RestartPoint, cancellationToken).ConfigureAwait(false), out var restartPoint))
+        if (!Lsn.TryParse(await _run(RestartPoint, cancellationToken), out var restartPoint))
         {
             return;
         }
 
-        foreach (var slot in await ReadAsync(cancellationToken).ConfigureAwait(false))
+        foreach (var slot in await ReadAsync(cancellationToken))
         {
             var target = primarySlots.FirstOrDefault(other => !other.Logical && other.Name == slot.Name)?.RestartLsn ?? restartPoint;
             if (!slot.Active && slot.RestartLsn is { } at && at < target)
             {
-                await ChangeAsync(new SlotChange.Advance(slot.Name, target), cancellationToken).ConfigureAwait(false);
+                await ChangeAsync(new SlotChange.Advance(slot.Name, target), cancellationToken);
             }
         }
     }
@@ -57,7 +57,7 @@ internal sealed class ReplicationSlots
     {
         try
         {
-            return await _run(Statement(change), cancellationToken).ConfigureAwait(false) is not null;
+            return await _run(Statement(change), cancellationToken) is not null;
         }
         catch (PostgresException e)
             when (e.SqlState is PostgresErrorCodes.ObjectInUse or PostgresErrorCodes.UndefinedObject or PostgresErrorCodes.DuplicateObject)
@@ -100,7 +100,7 @@ internal sealed class ReplicationSlots
 
     private async Task<IReadOnlyList<Row>> ReadAsync(CancellationToken cancellationToken)
     {
-        using var document = JsonDocument.Parse((await _run(List, cancellationToken).ConfigureAwait(false))!);
+        using var document = JsonDocument.Parse((await _run(List, cancellationToken))!);
         return [.. document.RootElement.EnumerateArray().Select(row => new Row(
             row.GetProperty("name").GetString()!,
             row.GetProperty("active").GetBoolean(),

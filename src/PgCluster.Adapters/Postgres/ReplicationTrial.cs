@@ -31,7 +31,7 @@ internal sealed class ReplicationTrial(string psql, string dataDirectory, OsAcco
         {
             for (var attempt = 1; ; attempt++)
             {
-                var result = await ProgramRunner.RunAsync(Command(info), NodeInspection.StepTimeout, time, cancellationToken).ConfigureAwait(false);
+                var result = await ProgramRunner.RunAsync(Command(info), NodeInspection.StepTimeout, time, cancellationToken);
                 if (result.ExitCode == 0)
                 {
                     return new(node, true, null);
@@ -44,7 +44,7 @@ internal sealed class ReplicationTrial(string psql, string dataDirectory, OsAcco
                     return new(node, result.ExitCode is 1 or 2, OneLine(result.Error));
                 }
 
-                await Task.Delay(BetweenAttempts, time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(BetweenAttempts, time, cancellationToken);
             }
         }
         catch (PgClusterException e)

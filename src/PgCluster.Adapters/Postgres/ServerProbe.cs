@@ -50,7 +50,7 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
     {
         try
         {
-            var text = await Server(node).ScalarAsync(LookSql, budget, cancellationToken).ConfigureAwait(false) ?? "";
+            var text = await Server(node).ScalarAsync(LookSql, budget, cancellationToken) ?? "";
             return text.Length == 0
                 ? Look(ServerAnswer.Standby)
                 : Look(ServerAnswer.Writes) with
@@ -71,14 +71,14 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
     {
         try
         {
-            var words = (await Server(node).ScalarAsync(SettingsSql, budget, cancellationToken).ConfigureAwait(false) ?? "").Split(' ');
+            var words = (await Server(node).ScalarAsync(SettingsSql, budget, cancellationToken) ?? "").Split(' ');
             return new ServerSettings(words[0] == "on", words[1] == "on", TimeSpan.FromMilliseconds(int.Parse(words[2], CultureInfo.InvariantCulture)))
             {
                 StandbyDelay = int.Parse(words[3], CultureInfo.InvariantCulture) is >= 0 and var delay ? TimeSpan.FromMilliseconds(delay) : null,
                 FullPageWrites = words[4] == "on",
-                MissingRights = await AgentRights.ReadMissingAsync(Server(node), budget, cancellationToken).ConfigureAwait(false),
-                RecoveryTargets = (await AskIfAllowedAsync(node, RecoveryTargetsSql, budget, cancellationToken).ConfigureAwait(false))?.Split('\n') ?? [],
-                Access = await AskIfAllowedAsync(node, AccessSql, budget, cancellationToken).ConfigureAwait(false) is { } lines ? [.. JsonElement.Parse(lines).EnumerateArray().Select(ToLine)] : null,
+                MissingRights = await AgentRights.ReadMissingAsync(Server(node), budget, cancellationToken),
+                RecoveryTargets = (await AskIfAllowedAsync(node, RecoveryTargetsSql, budget, cancellationToken))?.Split('\n') ?? [],
+                Access = await AskIfAllowedAsync(node, AccessSql, budget, cancellationToken) is { } lines ? [.. JsonElement.Parse(lines).EnumerateArray().Select(ToLine)] : null,
             };
         }
         catch (Exception e) when (IsSilence(e))
@@ -92,7 +92,7 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
     {
         foreach (var server in _servers.Values.Where(s => s.IsValueCreated))
         {
-            await server.Value.DisposeAsync().ConfigureAwait(false);
+            await server.Value.DisposeAsync();
         }
     }
 
@@ -100,7 +100,7 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
     {
         try
         {
-            return await Server(node).ScalarAsync(sql, budget, cancellationToken).ConfigureAwait(false);
+            return await Server(node).ScalarAsync(sql, budget, cancellationToken);
         }
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
         {

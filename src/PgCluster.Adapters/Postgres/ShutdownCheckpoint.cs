@@ -14,10 +14,10 @@ internal static class ShutdownCheckpoint
     internal static async Task WaitAsync(
         ProcessIdentity postmaster, string dataDirectory, Func<string> findBinDirectory, TimeProvider time, CancellationToken cancellationToken)
     {
-        while (postmaster.IsRunning && await ReadControlAsync(dataDirectory, findBinDirectory, time, cancellationToken).ConfigureAwait(false)
+        while (postmaster.IsRunning && await ReadControlAsync(dataDirectory, findBinDirectory, time, cancellationToken)
             is not { State: ControlState.ShutDown })
         {
-            await Task.Delay(BetweenLooks, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, time, cancellationToken);
         }
     }
 
@@ -26,10 +26,10 @@ internal static class ShutdownCheckpoint
         ProcessIdentity postmaster, Task exit, string dataDirectory, Func<string> findBinDirectory, TimeProvider time,
         CancellationToken cancellationToken)
     {
-        while (await Task.WhenAny(exit, Task.Delay(ArchiverGrace, time, cancellationToken)).ConfigureAwait(false) != exit)
+        while (await Task.WhenAny(exit, Task.Delay(ArchiverGrace, time, cancellationToken)) != exit)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            if (await ReadControlAsync(dataDirectory, findBinDirectory, time, cancellationToken).ConfigureAwait(false) is { IsClean: true }
+            if (await ReadControlAsync(dataDirectory, findBinDirectory, time, cancellationToken) is { IsClean: true }
                 && Find(postmaster, "walsender") is null && Find(postmaster, "archiver") is { } archiver)
             {
                 return archiver;
@@ -56,7 +56,7 @@ internal static class ShutdownCheckpoint
             // A torn read of a known layout is repeated by the caller, which is faster than pg_controldata.
             var bytes = File.ReadAllBytes(Path.Combine(dataDirectory, "global", "pg_control"));
             return ControlFile.HasUnknownLayout(bytes)
-                ? await ControlFile.ReadAsync(dataDirectory, findBinDirectory, time, cancellationToken).ConfigureAwait(false)
+                ? await ControlFile.ReadAsync(dataDirectory, findBinDirectory, time, cancellationToken)
                 : ControlFile.TryParse(bytes);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or PgClusterException)

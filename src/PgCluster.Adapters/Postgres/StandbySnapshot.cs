@@ -35,7 +35,7 @@ internal sealed record StandbySnapshot(
 
     internal static async Task<StandbySnapshot> TakeAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
     {
-        var json = await PostgresConnection.ScalarAsync(connection, Sql, cancellationToken).ConfigureAwait(false);
+        var json = await PostgresConnection.ScalarAsync(connection, Sql, cancellationToken);
         using var document = JsonDocument.Parse(json!);
         var root = document.RootElement;
         var startup = root.GetProperty("startup");
@@ -58,6 +58,6 @@ internal sealed record StandbySnapshot(
     /// <summary>The last timeline this standby received or replayed anything of.</summary>
     internal static async Task<int> ReadTimelineAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
         int.Parse(
-            (await PostgresConnection.ScalarAsync(connection, $"SELECT ({NewestTimeline})::text", cancellationToken).ConfigureAwait(false))!,
+            (await PostgresConnection.ScalarAsync(connection, $"SELECT ({NewestTimeline})::text", cancellationToken))!,
             System.Globalization.CultureInfo.InvariantCulture);
 }

@@ -44,15 +44,15 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
 
         try
         {
-            if (await FindObstacleAsync(cancellationToken).ConfigureAwait(false) is { } obstacle)
+            if (await FindObstacleAsync(cancellationToken) is { } obstacle)
             {
                 return new([.. obstacles, obstacle], [], null, null);
             }
 
-            var running = JsonElement.Parse(await ask(RunningSql).ConfigureAwait(false) ?? "{}");
+            var running = JsonElement.Parse(await ask(RunningSql) ?? "{}");
             foreach (var (name, now) in running.EnumerateObject().Select(setting => (setting.Name, setting.Value.GetString()!)))
             {
-                var next = name != "config_file" ? (await ReadAsync(name, cancellationToken).ConfigureAwait(false)).Output.TrimEnd('\n')
+                var next = name != "config_file" ? (await ReadAsync(name, cancellationToken)).Output.TrimEnd('\n')
                     : configFile.Length > 0 ? configFile
                     : Path.Combine(options.DataDirectory, "postgresql.conf");
                 if (name is not ("data_directory" or "config_file" or "hba_file"))
@@ -84,7 +84,7 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
             return $"{binDirectory} (postgres.bin_directory) has no program postgres";
         }
 
-        var port = await ReadAsync("port", cancellationToken).ConfigureAwait(false);
+        var port = await ReadAsync("port", cancellationToken);
         var expected = options.Port.ToString(CultureInfo.InvariantCulture);
         return port.ExitCode != 0 ? ConfigurationCheck.Summarize(port.Error)
             : port.Output.Trim() != expected ? $"its configuration files set port = {port.Output.Trim()}, but the node's port is {expected}"
@@ -94,12 +94,12 @@ internal sealed class StartTrial(LocalPostgresOptions options, string binDirecto
     /// <summary>The same for a server that does not exist yet, which also has to listen where the other nodes connect to.</summary>
     internal async Task<string?> FindObstacleOfNewAsync(CancellationToken cancellationToken)
     {
-        if (await FindObstacleAsync(cancellationToken).ConfigureAwait(false) is { } obstacle)
+        if (await FindObstacleAsync(cancellationToken) is { } obstacle)
         {
             return obstacle;
         }
 
-        var addresses = (await ReadAsync("listen_addresses", cancellationToken).ConfigureAwait(false)).Output.Trim();
+        var addresses = (await ReadAsync("listen_addresses", cancellationToken)).Output.Trim();
         return ListenAddresses.Excludes(addresses, options.Host)
             ? $"listen_addresses is '{addresses}', so the server could not be reached at {options.Host}"
             : null;

@@ -26,8 +26,7 @@ internal sealed class SystemdUnits(string dataDirectory, string? agentUnit, Time
         string?[] names = [agentUnit, serverUnit, debian?.Unit, "postgresql.service", $"postgresql-{major}.service"];
         try
         {
-            var shown = await new Systemctl(time).ShowAsync(Properties, names.OfType<string>().Distinct(), Timeout, cancellationToken)
-                .ConfigureAwait(false);
+            var shown = await new Systemctl(time).ShowAsync(Properties, names.OfType<string>().Distinct(), Timeout, cancellationToken);
             return Classify(shown, postmaster, serverUnit, debian?.Unit) with { StartMode = debian?.StartMode };
         }
         catch (PgClusterException e)

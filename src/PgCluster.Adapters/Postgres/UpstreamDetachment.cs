@@ -40,14 +40,14 @@ internal sealed class UpstreamDetachment
     {
         // A startup process that is in restore_command reads its configuration before it asks for a WAL receiver, however late that is.
         if (Begin(connection, first, time) is not { } detachment
-            || !await detachment.WaitUntilReadAgainAsync(() => detachment.RestoreCommand() is not null, cancellationToken).ConfigureAwait(false)
-            || !await detachment.WaitUntilNothingIsReceivedAsync(cancellationToken).ConfigureAwait(false)
-            || !await detachment.WaitForReplayAsync(replayBudget, cancellationToken).ConfigureAwait(false))
+            || !await detachment.WaitUntilReadAgainAsync(() => detachment.RestoreCommand() is not null, cancellationToken)
+            || !await detachment.WaitUntilNothingIsReceivedAsync(cancellationToken)
+            || !await detachment.WaitForReplayAsync(replayBudget, cancellationToken))
         {
             return null;
         }
 
-        var timeline = await StandbySnapshot.ReadTimelineAsync(connection, cancellationToken).ConfigureAwait(false);
+        var timeline = await StandbySnapshot.ReadTimelineAsync(connection, cancellationToken);
         return new DetachedStandby(Math.Max(timeline, first.ReceiverTimeline), detachment._look.Received, detachment._look.Replayed);
     }
 
@@ -60,7 +60,7 @@ internal sealed class UpstreamDetachment
         ProcessIdentity? overdue = null;
         if (Begin(connection, first, time) is { } watch)
         {
-            await watch.WaitUntilReadAgainAsync(IsOver, cancellationToken).ConfigureAwait(false);
+            await watch.WaitUntilReadAgainAsync(IsOver, cancellationToken);
         }
 
         return overdue;
@@ -89,7 +89,7 @@ internal sealed class UpstreamDetachment
     {
         Lsn? replayed = null;
         var records = 0;
-        while (await LookAsync(cancellationToken).ConfigureAwait(false))
+        while (await LookAsync(cancellationToken))
         {
             if (!_before.IsPending(UnixSignal.Hangup))
             {
@@ -101,7 +101,7 @@ internal sealed class UpstreamDetachment
                 }
             }
 
-            await Task.Delay(Poll, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Poll, _time, cancellationToken);
         }
 
         return false;
@@ -118,8 +118,8 @@ internal sealed class UpstreamDetachment
                 EndReceiver();
             }
 
-            await Task.Delay(Poll, _time, cancellationToken).ConfigureAwait(false);
-            if (!await LookAsync(cancellationToken).ConfigureAwait(false))
+            await Task.Delay(Poll, _time, cancellationToken);
+            if (!await LookAsync(cancellationToken))
             {
                 return false;
             }
@@ -150,8 +150,8 @@ internal sealed class UpstreamDetachment
                 }
             }
 
-            await Task.Delay(Poll, _time, cancellationToken).ConfigureAwait(false);
-            if (!await LookAsync(cancellationToken).ConfigureAwait(false))
+            await Task.Delay(Poll, _time, cancellationToken);
+            if (!await LookAsync(cancellationToken))
             {
                 return false;
             }
@@ -179,7 +179,7 @@ internal sealed class UpstreamDetachment
             return false;
         }
 
-        _look = await StandbySnapshot.TakeAsync(_connection, cancellationToken).ConfigureAwait(false);
+        _look = await StandbySnapshot.TakeAsync(_connection, cancellationToken);
         _before = before;
         _oneSleep = before.IsAsleep && ProcessSleep.Read(_startup.Pid) is { IsAsleep: true } after && after.Switches == before.Switches;
         return _look.StartupPid == _startup.Pid;

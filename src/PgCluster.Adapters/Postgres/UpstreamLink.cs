@@ -52,13 +52,13 @@ internal sealed class UpstreamLink
         var connection = new NpgsqlConnection(Build(Superuser, _options.Database));
         try
         {
-            await connection.OpenAsync(cancellationToken).ConfigureAwait(false);
-            await OwnSession.CompleteAsync(connection).ConfigureAwait(false);
+            await connection.OpenAsync(cancellationToken);
+            await OwnSession.CompleteAsync(connection);
             return connection;
         }
         catch
         {
-            await connection.DisposeAsync().ConfigureAwait(false);
+            await connection.DisposeAsync();
             throw;
         }
     }
@@ -69,16 +69,15 @@ internal sealed class UpstreamLink
     /// </summary>
     internal async Task<RejoinUpstream> ReadAsync(CancellationToken cancellationToken)
     {
-        var system = await IdentifyAsync(cancellationToken).ConfigureAwait(false);
-        var connection = await OpenAsync(cancellationToken).ConfigureAwait(false);
-        await using (connection.ConfigureAwait(false))
+        var system = await IdentifyAsync(cancellationToken);
+        await using (var connection = await OpenAsync(cancellationToken))
         {
             return new RejoinUpstream(
-                Upstream.Name, system.SystemId, await ReadHistoryAsync(connection, (int)system.Timeline, cancellationToken).ConfigureAwait(false), new Lsn((ulong)system.XLogPos))
+                Upstream.Name, system.SystemId, await ReadHistoryAsync(connection, (int)system.Timeline, cancellationToken), new Lsn((ulong)system.XLogPos))
             {
-                OldestWal = await ReadOldestWalAsync(connection, cancellationToken).ConfigureAwait(false),
-                FullPageWrites = await PostgresConnection.ScalarAsync(connection, "SHOW full_page_writes", cancellationToken).ConfigureAwait(false) == "on",
-                CopyObstacle = await ReadCopyObstacleAsync(connection, cancellationToken).ConfigureAwait(false),
+                OldestWal = await ReadOldestWalAsync(connection, cancellationToken),
+                FullPageWrites = await PostgresConnection.ScalarAsync(connection, "SHOW full_page_writes", cancellationToken) == "on",
+                CopyObstacle = await ReadCopyObstacleAsync(connection, cancellationToken),
             };
         }
     }
@@ -87,21 +86,19 @@ internal sealed class UpstreamLink
     internal async Task<ReplicationSystemIdentification> IdentifyAsync(CancellationToken cancellationToken)
     {
         // No database is connected to, and in a password file a standby looks its password up under that name.
-        var replication = new PhysicalReplicationConnection(Build(_replication, "replication"));
-        await using (replication.ConfigureAwait(false))
+        await using (var replication = new PhysicalReplicationConnection(Build(_replication, "replication")))
         {
-            await replication.Open(cancellationToken).ConfigureAwait(false);
-            return await replication.IdentifySystem(cancellationToken).ConfigureAwait(false);
+            await replication.Open(cancellationToken);
+            return await replication.IdentifySystem(cancellationToken);
         }
     }
 
     /// <summary>listen_addresses of the upstream.</summary>
     internal async Task<string> ReadListenAddressesAsync(CancellationToken cancellationToken)
     {
-        var connection = await OpenAsync(cancellationToken).ConfigureAwait(false);
-        await using (connection.ConfigureAwait(false))
+        await using (var connection = await OpenAsync(cancellationToken))
         {
-            return await PostgresConnection.ScalarAsync(connection, "SELECT current_setting('listen_addresses')", cancellationToken).ConfigureAwait(false) ?? "";
+            return await PostgresConnection.ScalarAsync(connection, "SELECT current_setting('listen_addresses')", cancellationToken) ?? "";
         }
     }
 
@@ -109,21 +106,19 @@ internal sealed class UpstreamLink
     internal async Task<bool> HasConfigInDataAsync(CancellationToken cancellationToken)
     {
         const string Sql = "SELECT (pg_stat_file('postgresql.conf', true)).size IS NOT NULL";
-        var connection = await OpenAsync(cancellationToken).ConfigureAwait(false);
-        await using (connection.ConfigureAwait(false))
+        await using (var connection = await OpenAsync(cancellationToken))
         {
-            return await PostgresConnection.ScalarAsync(connection, Sql, cancellationToken).ConfigureAwait(false) == "True";
+            return await PostgresConnection.ScalarAsync(connection, Sql, cancellationToken) == "True";
         }
     }
 
     /// <summary>Bytes of its databases on disk, as the superuser sees them: what a base backup would bring over, without WAL.</summary>
     internal async Task<long> ReadSizeAsync(CancellationToken cancellationToken)
     {
-        var connection = await OpenAsync(cancellationToken).ConfigureAwait(false);
-        await using (connection.ConfigureAwait(false))
+        await using (var connection = await OpenAsync(cancellationToken))
         {
             var text = await PostgresConnection.ScalarAsync(
-                connection, "SELECT sum(pg_tablespace_size(oid))::bigint FROM pg_tablespace", cancellationToken).ConfigureAwait(false);
+                connection, "SELECT sum(pg_tablespace_size(oid))::bigint FROM pg_tablespace", cancellationToken);
             return long.Parse(text!, CultureInfo.InvariantCulture);
         }
     }
@@ -132,10 +127,9 @@ internal sealed class UpstreamLink
     internal async Task<IReadOnlyList<CopyPlace>> ReadTablespacesAsync(CancellationToken cancellationToken)
     {
         const string Sql = "SELECT string_agg(oid || ' ' || pg_tablespace_location(oid), chr(1)) FROM pg_tablespace WHERE pg_tablespace_location(oid) LIKE '/%'";
-        var connection = await OpenAsync(cancellationToken).ConfigureAwait(false);
-        await using (connection.ConfigureAwait(false))
+        await using (var connection = await OpenAsync(cancellationToken))
         {
-            var rows = (await PostgresConnection.ScalarAsync(connection, Sql, cancellationToken).ConfigureAwait(false))?.Split('\u0001') ?? [];
+            var rows = (await PostgresConnection.ScalarAsync(connection, Sql, cancellationToken))?.Split('\u0001') ?? [];
             return [.. rows.Select(row => row.Split(' ', 2)).Select(row => new CopyPlace(Path.TrimEndingDirectorySeparator(row[1]), Path.Combine(CopyPlace.Tablespaces, row[0])))];
         }
     }
@@ -144,7 +138,7 @@ internal sealed class UpstreamLink
     {
         try
         {
-            await PostgresConnection.ScalarAsync(connection, $"SELECT pg_ls_dir('{CopyPlace.LostAndFound}', true, false)", cancellationToken).ConfigureAwait(false);
+            await PostgresConnection.ScalarAsync(connection, $"SELECT pg_ls_dir('{CopyPlace.LostAndFound}', true, false)", cancellationToken);
             return null;
         }
         catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
@@ -161,7 +155,7 @@ internal sealed class UpstreamLink
             SELECT min(right(name, 16) COLLATE "C") || ' ' || pg_size_bytes(current_setting('wal_segment_size'))
             FROM pg_ls_waldir() WHERE name ~ '^[0-9A-F]{24}$'
             """;
-        return (await PostgresConnection.ScalarAsync(connection, Sql, cancellationToken).ConfigureAwait(false))?.Split(' ') is [var number, var size]
+        return (await PostgresConnection.ScalarAsync(connection, Sql, cancellationToken))?.Split(' ') is [var number, var size]
             && ulong.Parse(size, CultureInfo.InvariantCulture) is var bytes && WalSegment.Parse("00000001" + number, bytes) is { } segment
             ? new Lsn(segment.Number * bytes)
             : null;
@@ -176,7 +170,7 @@ internal sealed class UpstreamLink
         }
 
         var text = await PostgresConnection.ScalarAsync(
-            connection, $"SELECT pg_read_file('pg_wal/{TimelineHistory.FileName(timeline)}')", cancellationToken).ConfigureAwait(false);
+            connection, $"SELECT pg_read_file('pg_wal/{TimelineHistory.FileName(timeline)}')", cancellationToken);
         return TimelineHistory.Parse(timeline, text!);
     }
 

@@ -66,14 +66,14 @@ internal sealed class WriteLoad : IAsyncDisposable
         var load = new WriteLoad(options, time);
         try
         {
-            await load.PrepareAsync(cancellationToken).ConfigureAwait(false);
+            await load.PrepareAsync(cancellationToken);
             load._ledger.Begin();
             load._writers = [.. Enumerable.Range(0, options.Writers).Select(load.WriteAsync)];
             return load;
         }
         catch (Exception e)
         {
-            await load.DisposeAsync().ConfigureAwait(false);
+            await load.DisposeAsync();
             if (IsOfRoute(e) && !cancellationToken.IsCancellationRequested)
             {
                 throw load.Explain("does not take a commit", e);
@@ -91,11 +91,11 @@ internal sealed class WriteLoad : IAsyncDisposable
     public async Task<WriteGapReport> StopAsync(CancellationToken cancellationToken)
     {
         var stopAskedAt = _time.GetTimestamp();
-        await _stop.CancelAsync().ConfigureAwait(false);
+        await _stop.CancelAsync();
         var writers = Task.WhenAll(_writers);
         try
         {
-            await writers.WaitAsync(_options.DrainTimeout, _time, cancellationToken).ConfigureAwait(false);
+            await writers.WaitAsync(_options.DrainTimeout, _time, cancellationToken);
         }
         catch (TimeoutException)
         {
@@ -104,11 +104,11 @@ internal sealed class WriteLoad : IAsyncDisposable
         finally
         {
             _ledger.End(stopAskedAt);
-            await _giveUp.CancelAsync().ConfigureAwait(false);
+            await _giveUp.CancelAsync();
         }
 
-        await writers.ConfigureAwait(false);
-        await VerifyAsync(cancellationToken).ConfigureAwait(false);
+        await writers;
+        await VerifyAsync(cancellationToken);
         return _ledger.ToReport();
     }
 
@@ -121,50 +121,48 @@ internal sealed class WriteLoad : IAsyncDisposable
         }
 
         _disposed = true;
-        await _stop.CancelAsync().ConfigureAwait(false);
-        await _giveUp.CancelAsync().ConfigureAwait(false);
+        await _stop.CancelAsync();
+        await _giveUp.CancelAsync();
         await Task.WhenAll(_writers).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         foreach (var connection in _connections)
         {
-            await CloseAsync(connection).ConfigureAwait(false);
+            await CloseAsync(connection);
         }
 
         if (_created)
         {
-            await DropAsync().ConfigureAwait(false);
+            await DropAsync();
         }
 
-        await _source.DisposeAsync().ConfigureAwait(false);
+        await _source.DisposeAsync();
         _stop.Dispose();
         _giveUp.Dispose();
     }
 
     private async Task PrepareAsync(CancellationToken cancellationToken)
     {
-        await CreateAsync(cancellationToken).ConfigureAwait(false);
+        await CreateAsync(cancellationToken);
         await Parallel.ForEachAsync(
             Enumerable.Range(0, _options.Writers),
             new ParallelOptions { MaxDegreeOfParallelism = 32, CancellationToken = cancellationToken },
             async (writer, token) =>
             {
-                var connection = _connections[writer] = await ConnectAsync(writer, token).ConfigureAwait(false);
+                var connection = _connections[writer] = await ConnectAsync(writer, token);
                 var number = _ledger.Send(writer);
-                await connection.CommitAsync(number, token).ConfigureAwait(false);
+                await connection.CommitAsync(number, token);
                 _ledger.Acknowledge(writer);
-            }).ConfigureAwait(false);
+            });
     }
 
     private async Task CreateAsync(CancellationToken cancellationToken)
     {
-        var connection = await _source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using (connection.ConfigureAwait(false))
+        await using (var connection = await _source.OpenConnectionAsync(cancellationToken))
         {
             // From here on the table may exist, whatever the answer; only a refusal says that it does not.
             _created = true;
             try
             {
-                await ExecuteAsync(connection, $"create table {_table} (writer int4 not null, number int8 not null) with (autovacuum_enabled = off)", cancellationToken)
-                    .ConfigureAwait(false);
+                await ExecuteAsync(connection, $"create table {_table} (writer int4 not null, number int8 not null) with (autovacuum_enabled = off)", cancellationToken);
             }
             catch (PostgresException)
             {
@@ -184,7 +182,7 @@ internal sealed class WriteLoad : IAsyncDisposable
             var connection = _connections[writer];
             if (connection is null)
             {
-                connection = await ReconnectAsync(writer, failures).ConfigureAwait(false);
+                connection = await ReconnectAsync(writer, failures);
                 failures++;
                 if (connection is null)
                 {
@@ -195,7 +193,7 @@ internal sealed class WriteLoad : IAsyncDisposable
             var number = _ledger.Send(writer);
             try
             {
-                await connection.CommitAsync(number, _giveUp.Token).ConfigureAwait(false);
+                await connection.CommitAsync(number, _giveUp.Token);
                 _ledger.Acknowledge(writer);
                 failures = 0;
             }
@@ -203,7 +201,7 @@ internal sealed class WriteLoad : IAsyncDisposable
             {
                 _ledger.Fail(writer, e is OperationCanceledException ? "the commit did not end before the writers were given up on" : Describe(e));
                 _connections[writer] = null;
-                await CloseAsync(connection).ConfigureAwait(false);
+                await CloseAsync(connection);
                 continue;
             }
 
@@ -228,7 +226,7 @@ internal sealed class WriteLoad : IAsyncDisposable
 
         try
         {
-            var connection = _connections[writer] = await ConnectAsync(writer, _stop.Token).ConfigureAwait(false);
+            var connection = _connections[writer] = await ConnectAsync(writer, _stop.Token);
             _ledger.Reconnect();
             return connection;
         }
@@ -244,7 +242,7 @@ internal sealed class WriteLoad : IAsyncDisposable
     }
 
     private async Task<WriteLoadConnection> ConnectAsync(int writer, CancellationToken cancellationToken) => new(
-        await _source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false), _table, writer);
+        await _source.OpenConnectionAsync(cancellationToken), _table, writer);
 
     private async Task VerifyAsync(CancellationToken cancellationToken)
     {
@@ -256,7 +254,7 @@ internal sealed class WriteLoad : IAsyncDisposable
             {
                 budget.Token.ThrowIfCancellationRequested();
                 _ledger.BeginVerification();
-                await ReadBackAsync(budget.Token).ConfigureAwait(false);
+                await ReadBackAsync(budget.Token);
                 return;
             }
             catch (Exception e) when (IsOfRoute(e) && !cancellationToken.IsCancellationRequested)
@@ -276,16 +274,14 @@ internal sealed class WriteLoad : IAsyncDisposable
 
     private async Task ReadBackAsync(CancellationToken cancellationToken)
     {
-        var connection = await _source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-        await using (connection.ConfigureAwait(false))
+        await using (var connection = await _source.OpenConnectionAsync(cancellationToken))
         {
-            var rows = await connection.BeginBinaryExportAsync($"copy {_table} (writer, number) to stdout (format binary)", cancellationToken).ConfigureAwait(false);
-            await using (rows.ConfigureAwait(false))
+            await using (var rows = await connection.BeginBinaryExportAsync($"copy {_table} (writer, number) to stdout (format binary)", cancellationToken))
             {
-                while (await rows.StartRowAsync(cancellationToken).ConfigureAwait(false) >= 0)
+                while (await rows.StartRowAsync(cancellationToken) >= 0)
                 {
-                    var writer = await rows.ReadAsync<int>(cancellationToken).ConfigureAwait(false);
-                    _ledger.Verify(writer, await rows.ReadAsync<long>(cancellationToken).ConfigureAwait(false));
+                    var writer = await rows.ReadAsync<int>(cancellationToken);
+                    _ledger.Verify(writer, await rows.ReadAsync<long>(cancellationToken));
                 }
             }
         }
@@ -299,10 +295,9 @@ internal sealed class WriteLoad : IAsyncDisposable
         {
             try
             {
-                var connection = await _source.OpenConnectionAsync(budget.Token).ConfigureAwait(false);
-                await using (connection.ConfigureAwait(false))
+                await using (var connection = await _source.OpenConnectionAsync(budget.Token))
                 {
-                    await ExecuteAsync(connection, $"drop table if exists {_table}", budget.Token).ConfigureAwait(false);
+                    await ExecuteAsync(connection, $"drop table if exists {_table}", budget.Token);
                 }
 
                 LeftBehind = null;
@@ -317,10 +312,9 @@ internal sealed class WriteLoad : IAsyncDisposable
 
     private static async Task ExecuteAsync(NpgsqlConnection connection, string sql, CancellationToken cancellationToken)
     {
-        var command = new NpgsqlCommand(sql, connection);
-        await using (command.ConfigureAwait(false))
+        await using (var command = new NpgsqlCommand(sql, connection))
         {
-            await command.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
+            await command.ExecuteNonQueryAsync(cancellationToken);
         }
     }
 
@@ -333,7 +327,7 @@ internal sealed class WriteLoad : IAsyncDisposable
 
         try
         {
-            await connection.DisposeAsync().ConfigureAwait(false);
+            await connection.DisposeAsync();
         }
         catch (Exception e) when (IsOfRoute(e))
         {

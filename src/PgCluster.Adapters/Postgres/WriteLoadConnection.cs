@@ -22,12 +22,12 @@ internal sealed class WriteLoadConnection : IAsyncDisposable
     public async Task CommitAsync(long number, CancellationToken cancellationToken)
     {
         _number.TypedValue = number;
-        await _insert.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
+        await _insert.ExecuteNonQueryAsync(cancellationToken);
     }
 
     public async ValueTask DisposeAsync()
     {
-        await _insert.DisposeAsync().ConfigureAwait(false);
-        await _connection.DisposeAsync().ConfigureAwait(false);
+        await _insert.DisposeAsync();
+        await _connection.DisposeAsync();
     }
 }

@@ -31,14 +31,14 @@ internal static class DetachedProcess
         process.StandardOutput.Close();
 
         // Ends when the shell has replaced its standard error, or has failed to and says why.
-        var complaint = await process.StandardError.ReadToEndAsync(CancellationToken.None).ConfigureAwait(false);
+        var complaint = await process.StandardError.ReadToEndAsync(CancellationToken.None);
         process.StandardError.Close();
         if (complaint.Length == 0)
         {
             return process;
         }
 
-        await process.WaitForExitAsync(CancellationToken.None).ConfigureAwait(false);
+        await process.WaitForExitAsync(CancellationToken.None);
         process.Dispose();
         throw new PgClusterException(Reason.MissingProgram, $"'{command.FileName}' could not be started: {complaint.Trim()}");
     }

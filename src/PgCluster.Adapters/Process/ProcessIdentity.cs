@@ -64,14 +64,14 @@ internal readonly record struct ProcessIdentity(int Pid, long StartTicks)
             var self = this;
             await Task.Factory.StartNew(
                 () => self.BlockUntilExit(descriptor, cancellationToken),
-                CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).WaitAsync(cancellationToken).ConfigureAwait(false);
+                CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).WaitAsync(cancellationToken);
             cancellationToken.ThrowIfCancellationRequested();
             return;
         }
 
         while (IsRunning)
         {
-            await Task.Delay(PollInterval, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(PollInterval, time, cancellationToken);
         }
     }
 

@@ -83,7 +83,7 @@ internal sealed partial class DaemonOrders(OwnRecord own, DaemonDirectory direct
         using var deadline = new CancellationTokenSource(DrainTimeout ?? TimeSpan.Zero);
         try
         {
-            await DrainAsync(deadline.Token).ConfigureAwait(false);
+            await DrainAsync(deadline.Token);
         }
         finally
         {

@@ -53,7 +53,7 @@ internal sealed class DaemonReload(DaemonDirectory directory, TimeProvider time)
                 throw Error(Reason.PlanStale, daemon, refusal);
             }
 
-            await Task.Delay(PollInterval, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(PollInterval, time, cancellationToken);
         }
 
         throw Error(Reason.StepTimeout, daemon, $"no new process has taken over within {DurationText.Format(timeout)}; see its log");

@@ -50,7 +50,7 @@ internal sealed partial class SuccessorLauncher(OwnRecord own, DaemonDirectory d
     {
         using (process)
         {
-            await process.WaitForExitAsync().ConfigureAwait(false);
+            await process.WaitForExitAsync();
             lock (_sync)
             {
                 _started = _started == process.Id ? 0 : _started;

@@ -38,7 +38,7 @@ internal sealed partial class CallEndings(ILogger<CallEndings> logger, Cancellat
         TRequest request, IServerStreamWriter<TResponse> responseStream, ServerCallContext context, ServerStreamingServerMethod<TRequest, TResponse> continuation) => EndAsync(
         async () =>
         {
-            await continuation(request, responseStream, context).ConfigureAwait(false);
+            await continuation(request, responseStream, context);
 
             // Without an error a client would take a stream that was cut off for a complete one.
             context.CancellationToken.ThrowIfCancellationRequested();
@@ -50,7 +50,7 @@ internal sealed partial class CallEndings(ILogger<CallEndings> logger, Cancellat
     {
         try
         {
-            return await call().ConfigureAwait(false);
+            return await call();
         }
         catch (Exception e) when (Name(e, context, replacement) is { } status)
         {

@@ -24,11 +24,10 @@ internal sealed partial class AgentStop(ClusterConfig config, NodeSupervisor nod
     /// <summary>The part that needs the agent's loop and listeners.</summary>
     public async Task HandOverAsync(CancellationToken cancellationToken)
     {
-        var cause = node.Shutdown.IsServerManaged ? await FindCauseAsync(cancellationToken).ConfigureAwait(false) : StopCause.AgentOnly;
+        var cause = node.Shutdown.IsServerManaged ? await FindCauseAsync(cancellationToken) : StopCause.AgentOnly;
         if (cause == StopCause.AgentOnly || (cause == StopCause.UnitStop && node.IsClusterSuspended))
         {
-            await (config.Agent.HandoverOnStop ? handover.RunAsync("its agent was asked to stop", false, cancellationToken) : Task.CompletedTask)
-                .ConfigureAwait(false);
+            await (config.Agent.HandoverOnStop ? handover.RunAsync("its agent was asked to stop", false, cancellationToken) : Task.CompletedTask);
             return;
         }
 
@@ -37,7 +36,7 @@ internal sealed partial class AgentStop(ClusterConfig config, NodeSupervisor nod
         LogShuttingDown(_shutdownReason);
         if (config.Agent.HandoverOnStop || (config.Failover.Mode == FailoverMode.Automatic && !node.IsClusterSuspended))
         {
-            await handover.RunAsync(_shutdownReason, serverStops: true, cancellationToken).ConfigureAwait(false);
+            await handover.RunAsync(_shutdownReason, serverStops: true, cancellationToken);
         }
     }
 
@@ -51,7 +50,7 @@ internal sealed partial class AgentStop(ClusterConfig config, NodeSupervisor nod
 
         try
         {
-            await node.Shutdown.RunAsync(_shutdownReason).ConfigureAwait(false);
+            await node.Shutdown.RunAsync(_shutdownReason);
             LogStopped();
         }
         catch (PgClusterException e)
@@ -65,7 +64,7 @@ internal sealed partial class AgentStop(ClusterConfig config, NodeSupervisor nod
         try
         {
             return ServiceManager.Unit == PackagedUnit
-                ? StopCauses.Parse(await new Systemctl(time).ListJobsAsync(cancellationToken).ConfigureAwait(false), PackagedUnit)
+                ? StopCauses.Parse(await new Systemctl(time).ListJobsAsync(cancellationToken), PackagedUnit)
                 : StopCause.AgentOnly;
         }
         catch (PgClusterException e)

@@ -103,14 +103,14 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
                     TimeProvider = time,
                     Logger = logger,
                 },
-                cancellationToken).ConfigureAwait(false);
+                cancellationToken);
             handoff.Directory.Sweep(daemon);
             return handoff;
         }
         catch (Exception e)
         {
             handoff.Record.Fail(e.Message);
-            await handoff.DisposeAsync().ConfigureAwait(false);
+            await handoff.DisposeAsync();
             switch (e)
             {
                 case HandoffException { Error: HandoffError.DirectoryUnusable } or IOException or UnauthorizedAccessException:
@@ -148,11 +148,11 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     {
         if (_rehearses)
         {
-            await preparation().ConfigureAwait(false);
+            await preparation();
         }
         else if (!_isReady && _handoff?.Predecessor is { } atWork)
         {
-            await UnlessAloneAsync(preparation(), atWork.ProcessId).ConfigureAwait(false);
+            await UnlessAloneAsync(preparation(), atWork.ProcessId);
         }
     }
 
@@ -161,7 +161,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     /// <exception cref="RehearsedException">It has what it needs to be at work, and was only to show that.</exception>
     public async Task ReadyAsync(CancellationToken cancellationToken)
     {
-        await EndStreamsAsync(TimeSpan.Zero, CancellationToken.None).ConfigureAwait(false);
+        await EndStreamsAsync(TimeSpan.Zero, CancellationToken.None);
         if (_isReady)
         {
             return;
@@ -175,7 +175,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
 
         try
         {
-            await (_handoff?.ReadyAsync(cancellationToken) ?? Task.CompletedTask).ConfigureAwait(false);
+            await (_handoff?.ReadyAsync(cancellationToken) ?? Task.CompletedTask);
             _isReady = true;
             Orders.Listen();
             Record.Change(d => d with { State = DaemonState.Running, TakeoverMs = _handoff?.Predecessor is null ? null : _time.GetElapsedTime(_began).TotalMilliseconds });
@@ -204,7 +204,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         {
             try
             {
-                attempt.Give(new HandedState(await KeptPoolers.GiveAwayAsync(poolers, budget.Token).ConfigureAwait(false), node));
+                attempt.Give(new HandedState(await KeptPoolers.GiveAwayAsync(poolers, budget.Token), node));
             }
             catch (OperationCanceledException)
             {
@@ -214,7 +214,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         }
 
         using var stopping = stop.UnsafeRegister(_ => _handoff!.Stop(), null);
-        await Task.WhenAny(attempt.CameToNothing, _handoff!.UpgradeComplete).ConfigureAwait(false);
+        await Task.WhenAny(attempt.CameToNothing, _handoff!.UpgradeComplete);
         if (!attempt.CameToNothing.IsCompleted && _handoff.State == HandoffState.Draining)
         {
             ServiceManager.TellFollowed(_successor!.ProcessId);
@@ -263,8 +263,8 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         }
 
         _successor = successor;
-        await RestAsync(cancellationToken).ConfigureAwait(false);
-        return (await Next.AskAsync(cancellationToken).ConfigureAwait(false)).ToSnapshot();
+        await RestAsync(cancellationToken);
+        return (await Next.AskAsync(cancellationToken)).ToSnapshot();
     }
 
     private TimeSpan DrainTimeout => Orders.DrainTimeout ?? _drainTimeout;
@@ -300,10 +300,10 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
     {
         using var end = new CancellationTokenSource();
         var gone = atWork == 0 ? Task.Delay(Timeout.InfiniteTimeSpan, _time, end.Token) : ProcessIdentity.Find(atWork)?.WaitForExitAsync(_time, end.Token) ?? Task.CompletedTask;
-        if (await Task.WhenAny(preparation, gone).ConfigureAwait(false) == preparation)
+        if (await Task.WhenAny(preparation, gone) == preparation)
         {
-            await end.CancelAsync().ConfigureAwait(false);
-            await preparation.ConfigureAwait(false);
+            await end.CancelAsync();
+            await preparation;
         }
     }
 
@@ -315,7 +315,7 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
         using var patience = new TimeLimit(ToRest, _time, cancellationToken);
         try
         {
-            await UntilAtRest(patience.Token).ConfigureAwait(false);
+            await UntilAtRest(patience.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -349,11 +349,11 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await EndStreamsAsync(TimeSpan.Zero, CancellationToken.None).ConfigureAwait(false);
+        await EndStreamsAsync(TimeSpan.Zero, CancellationToken.None);
         Orders.Dispose();
         if (_handoff is { } handoff)
         {
-            await handoff.DisposeAsync().ConfigureAwait(false);
+            await handoff.DisposeAsync();
         }
 
         Record.Dispose();
@@ -372,6 +372,6 @@ internal sealed class DaemonHandoff : IApplicationState, IAsyncDisposable
             _streams.Clear();
         }
 
-        await Task.WhenAll(streams.Select(one => one.EndAsync(timeout, now))).ConfigureAwait(false);
+        await Task.WhenAll(streams.Select(one => one.EndAsync(timeout, now)));
     }
 }

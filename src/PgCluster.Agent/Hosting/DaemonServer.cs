@@ -104,7 +104,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
                 }
 
                 using var bound = isStream is { } kind ? endings.Bind(http, kind) : null;
-                await next(http).ConfigureAwait(false);
+                await next(http);
             }
             finally
             {
@@ -161,7 +161,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     /// <summary>Accepts nobody any more, and returns when no request runs and no stream is open, or when the token ends the wait.</summary>
     public async Task UntilUnusedAsync(CancellationToken deadline)
     {
-        await _transport.StopAcceptingAsync().ConfigureAwait(false);
+        await _transport.StopAcceptingAsync();
         _handoff.RemoveSockets();
         foreach (var socket in _sockets)
         {
@@ -179,14 +179,14 @@ internal sealed partial class DaemonServer : IAsyncDisposable
     {
         while (_running.Values.Any(began => _time.GetElapsedTime(began) > Short))
         {
-            await Task.Delay(BetweenLooks, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, _time, cancellationToken);
         }
     }
 
     /// <summary>Has all that it needs to serve when this returns, and accepts nobody before <see cref="Open"/>: what cannot work shows while the process before this one is still at work.</summary>
     public async Task StartAsync()
     {
-        await App.StartAsync(CancellationToken.None).ConfigureAwait(false);
+        await App.StartAsync(CancellationToken.None);
         if (_sockets.Count > 0)
         {
             // The native program's first stack trace sorts the names of all methods, for 30 ms. An accept that is broken off makes one, just when nobody else accepts.
@@ -222,21 +222,21 @@ internal sealed partial class DaemonServer : IAsyncDisposable
 
         if (stop.IsCancellationRequested || App.Lifetime.ApplicationStopping.IsCancellationRequested)
         {
-            await App.StopAsync(CancellationToken.None).ConfigureAwait(false);
+            await App.StopAsync(CancellationToken.None);
         }
         else
         {
-            await DrainAsync().ConfigureAwait(false);
+            await DrainAsync();
         }
 
-        await (work.FirstOrDefault(t => t.IsFaulted) ?? Task.CompletedTask).ConfigureAwait(false);
+        await (work.FirstOrDefault(t => t.IsFaulted) ?? Task.CompletedTask);
     }
 
     public async ValueTask DisposeAsync()
     {
         if (!_isLeftToStreams)
         {
-            await App.DisposeAsync().ConfigureAwait(false);
+            await App.DisposeAsync();
             _streamsReplaced.Dispose();
             _cut.Dispose();
         }
@@ -250,7 +250,7 @@ internal sealed partial class DaemonServer : IAsyncDisposable
 
     private async Task DrainAsync()
     {
-        await _transport.StopAcceptingAsync().ConfigureAwait(false);
+        await _transport.StopAcceptingAsync();
         if (_sockets.Count > 0)
         {
             LogStoppedAccepting();
@@ -258,15 +258,15 @@ internal sealed partial class DaemonServer : IAsyncDisposable
 
         using (var toAsk = new CancellationTokenSource(ToAsk, _time))
         {
-            await _transport.AllHaveAskedAsync(ToAsk, toAsk.Token).ConfigureAwait(false);
+            await _transport.AllHaveAskedAsync(ToAsk, toAsk.Token);
         }
 
         // Every client is told to go elsewhere with what comes next, and a connection ends with its last request.
         var served = App.Services.GetRequiredService<IServer>().StopAsync(_cut.Token);
-        await UntilAnsweredAsync().ConfigureAwait(false);
-        await _replaced.CancelAsync().ConfigureAwait(false);
+        await UntilAnsweredAsync();
+        await _replaced.CancelAsync();
         _isFollowed = true;
-        await UntilAnsweredAsync().ConfigureAwait(false);
+        await UntilAnsweredAsync();
         _handoff.Keep(new OpenStreams(App, served, () => _streams, _streamsReplaced, _cut, _time, App.Services.GetRequiredService<ILogger<OpenStreams>>()));
         _isLeftToStreams = true;
     }

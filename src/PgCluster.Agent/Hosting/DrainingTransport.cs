@@ -31,7 +31,7 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
 
     public async ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
     {
-        var listener = new Listener(this, await _sockets.BindAsync(endpoint, cancellationToken).ConfigureAwait(false));
+        var listener = new Listener(this, await _sockets.BindAsync(endpoint, cancellationToken));
         _listeners.Add(listener);
         return listener;
     }
@@ -56,8 +56,8 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
     {
         foreach (var listener in _listeners)
         {
-            await listener.UnbindAsync(CancellationToken.None).ConfigureAwait(false);
-            await listener.Ended.ConfigureAwait(false);
+            await listener.UnbindAsync(CancellationToken.None);
+            await listener.Ended;
         }
     }
 
@@ -102,8 +102,8 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
 
         public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
         {
-            await Task.WhenAny(transport._opened.Task, _unbound.Task).WaitAsync(cancellationToken).ConfigureAwait(false);
-            while (!_unbound.Task.IsCompleted && await sockets.AcceptAsync(cancellationToken).ConfigureAwait(false) is { } connection)
+            await Task.WhenAny(transport._opened.Task, _unbound.Task).WaitAsync(cancellationToken);
+            while (!_unbound.Task.IsCompleted && await sockets.AcceptAsync(cancellationToken) is { } connection)
             {
                 var address = (connection.RemoteEndPoint as IPEndPoint)?.Address ?? IPAddress.None;
                 if (_limit.TryEnter(address))
@@ -115,7 +115,7 @@ internal sealed class DrainingTransport : IConnectionListenerFactory, IConnectio
 
                 // Closed before the next one is taken. Kestrel's own limit would write a line of the log for each.
                 transport.Refused(address);
-                await connection.DisposeAsync().ConfigureAwait(false);
+                await connection.DisposeAsync();
             }
 
             _ended.TrySetResult();

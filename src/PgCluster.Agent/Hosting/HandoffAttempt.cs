@@ -19,8 +19,8 @@ internal sealed class HandoffAttempt : IDisposable
     /// <exception cref="HandoffRefusedException">It cannot end its work now.</exception>
     public async Task<HandedState> AskAsync(CancellationToken cancellationToken)
     {
-        await _asked.CancelAsync().ConfigureAwait(false);
-        return await _given.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _asked.CancelAsync();
+        return await _given.Task.WaitAsync(cancellationToken);
     }
 
     /// <summary>The daemon has ended its work, and this is what it knew.</summary>

@@ -42,7 +42,7 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         var options = Options(config, self);
         if (_options != options)
         {
-            await ReleaseServerAsync().ConfigureAwait(false);
+            await ReleaseServerAsync();
 
             // Not part of the comparison: the default depends on files that come and go.
             var log = ServerLogFile.Of(config.Name, self);
@@ -56,7 +56,7 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         PoolerConfig[] poolers = [.. config.Poolers.Where(p => p.Keeper == self.Agent)];
         if (!poolers.SequenceEqual(_poolerConfigs))
         {
-            await ReleasePoolersAsync().ConfigureAwait(false);
+            await ReleasePoolersAsync();
             Poolers = [.. poolers.Select(p => new KeptPooler(config, p, time, logs))];
             _poolerConfigs = poolers;
         }
@@ -76,19 +76,19 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         {
             if (stopServer && _server is { } server)
             {
-                await server.StopAsync(ShutdownMode.Fast, CancellationToken.None).ConfigureAwait(false);
+                await server.StopAsync(ShutdownMode.Fast, CancellationToken.None);
             }
         }
         finally
         {
-            await DisposeAsync().ConfigureAwait(false);
+            await DisposeAsync();
         }
     }
 
     public async ValueTask DisposeAsync()
     {
-        await ReleasePoolersAsync().ConfigureAwait(false);
-        await ReleaseServerAsync().ConfigureAwait(false);
+        await ReleasePoolersAsync();
+        await ReleaseServerAsync();
     }
 
     private async Task ReleaseServerAsync()
@@ -100,7 +100,7 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         {
             Memory = null;
             _server = null;
-            await server.DisposeAsync().ConfigureAwait(false);
+            await server.DisposeAsync();
         }
     }
 
@@ -109,7 +109,7 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         _poolerConfigs = [];
         foreach (var pooler in Poolers)
         {
-            await pooler.DisposeAsync().ConfigureAwait(false);
+            await pooler.DisposeAsync();
         }
 
         Poolers = [];

@@ -64,7 +64,7 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
     /// <summary>Returns when the process before this one, if any, has ended its work and said what it knew.</summary>
     public async Task InheritAsync(CancellationToken cancellationToken)
     {
-        await handoff.ReadyAsync(cancellationToken).ConfigureAwait(false);
+        await handoff.ReadyAsync(cancellationToken);
         if (handoff.TakeInherited() is { } inherited)
         {
             parts.GoOnFrom(inherited);
@@ -78,8 +78,8 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
         handoff.Orders.DrainAsync = deadline => Task.WhenAll(Listeners.Select(l => l.UntilUnusedAsync(deadline)));
         handoff.UntilAtRest = async token =>
         {
-            await node.UntilAtRestAsync(token).ConfigureAwait(false);
-            await Task.WhenAll(Listeners.Select(l => l.UntilAtRestAsync(token))).ConfigureAwait(false);
+            await node.UntilAtRestAsync(token);
+            await Task.WhenAll(Listeners.Select(l => l.UntilAtRestAsync(token)));
         };
         Task[] work =
         [
@@ -92,18 +92,18 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
         ];
         try
         {
-            await ServeAsync(_server, work).ConfigureAwait(false);
+            await ServeAsync(_server, work);
         }
         finally
         {
-            await stop.CancelAsync().ConfigureAwait(false);
+            await stop.CancelAsync();
             await Task.WhenAll(work).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         async Task ServeAsync(DaemonServer listener, Task[] watched)
         {
-            await _listening.ConfigureAwait(false);
-            await listener.RunUntilAsync(watched, stop.Token, attempt.Asked).ConfigureAwait(false);
+            await _listening;
+            await listener.RunUntilAsync(watched, stop.Token, attempt.Asked);
         }
     }
 
@@ -112,12 +112,12 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
         Peers.Dispose();
         if (_checks is not null)
         {
-            await _checks.DisposeAsync().ConfigureAwait(false);
+            await _checks.DisposeAsync();
         }
 
         foreach (var listener in Listeners)
         {
-            await listener.DisposeAsync().ConfigureAwait(false);
+            await listener.DisposeAsync();
         }
     }
 }

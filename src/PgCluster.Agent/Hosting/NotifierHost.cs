@@ -19,10 +19,8 @@ internal static class NotifierHost
     {
         var time = TimeProvider.System;
         using var logs = Daemon.CreateLogs();
-        var store = new EtcdStore(StoreOptions.From(config), time, NullLogger<EtcdStore>.Instance);
-        await using var _ = store.ConfigureAwait(false);
-        var sites = new ClusterSites(config, store, time);
-        await using var __ = sites.ConfigureAwait(false);
+        await using var store = new EtcdStore(StoreOptions.From(config), time, NullLogger<EtcdStore>.Instance);
+        await using var sites = new ClusterSites(config, store, time);
         var notifier = new Notifier(node, config, store, new NotificationSender(time), time, logs.CreateLogger<Notifier>())
         {
             Safety = new(node, store, MembersAsync, time),
@@ -32,17 +30,17 @@ internal static class NotifierHost
         var telling = notifier.RunAsync(stop.Token);
         try
         {
-            return await agent().ConfigureAwait(false);
+            return await agent();
         }
         finally
         {
-            await stop.CancelAsync().ConfigureAwait(false);
-            await telling.ConfigureAwait(false);
+            await stop.CancelAsync();
+            await telling;
         }
 
         async Task<(ClusterConfig, IClusterPeers)> MembersAsync(CancellationToken cancellationToken)
         {
-            var site = await sites.NowAsync(cancellationToken).ConfigureAwait(false);
+            var site = await sites.NowAsync(cancellationToken);
             return (site.Config, site.Peers);
         }
     }

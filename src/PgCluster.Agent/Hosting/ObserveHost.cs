@@ -26,19 +26,17 @@ internal static class ObserveHost
         var time = TimeProvider.System;
         using var signals = new StopSignals(cancellationToken);
         using var logs = Daemon.CreateLogs();
-        var store = new EtcdStore(StoreOptions.From(loaded.Config), time, logs.CreateLogger<EtcdStore>());
-        await using var _ = store.ConfigureAwait(false);
-        var handoff = await DaemonHandoff.StartAsync(loaded.Config, $"observe-{name}", rehearses, time, logs.CreateLogger<DaemonHandoff>(), signals.Token).ConfigureAwait(false);
-        await using var __ = handoff.ConfigureAwait(false);
+        await using var store = new EtcdStore(StoreOptions.From(loaded.Config), time, logs.CreateLogger<EtcdStore>());
+        await using var handoff = await DaemonHandoff.StartAsync(loaded.Config, $"observe-{name}", rehearses, time, logs.CreateLogger<DaemonHandoff>(), signals.Token);
         while (!signals.Token.IsCancellationRequested)
         {
             var attempt = handoff.Next;
-            var membership = new ClusterMembership(loaded.Config, await ReadMembersAsync(store, signals.Token).ConfigureAwait(false));
+            var membership = new ClusterMembership(loaded.Config, await ReadMembersAsync(store, signals.Token));
             ObserverName.Check(name, membership.Config);
-            await RunAsync(name, http, membership, store, handoff, attempt, time, logs, signals.Token).ConfigureAwait(false);
-            if (attempt.Asked.IsCancellationRequested && await handoff.GiveAsync(attempt, [], null, signals.Token).ConfigureAwait(false))
+            await RunAsync(name, http, membership, store, handoff, attempt, time, logs, signals.Token);
+            if (attempt.Asked.IsCancellationRequested && await handoff.GiveAsync(attempt, [], null, signals.Token))
             {
-                await handoff.EndStreamsAsync(signals.Token).ConfigureAwait(false);
+                await handoff.EndStreamsAsync(signals.Token);
                 break;
             }
         }
@@ -51,8 +49,7 @@ internal static class ObserveHost
         string name, HostPort? http, ClusterMembership membership, EtcdStore store, DaemonHandoff handoff, HandoffAttempt attempt, TimeProvider time, ILoggerFactory logs, CancellationToken cancellationToken)
     {
         var config = membership.Config;
-        var server = DaemonServer.Create(null, http, config, handoff, time);
-        await using (server.ConfigureAwait(false))
+        await using (var server = DaemonServer.Create(null, http, config, handoff, time))
         {
             using var peers = new GrpcClusterPeers(config, time);
             var monitor = new HealthMonitor(name, config, store, peers, time, logs.CreateLogger<HealthMonitor>());
@@ -62,8 +59,8 @@ internal static class ObserveHost
                 new ObserverEndpoints(monitor, new HealthGauges(monitor, watch, config), config, name).Map(server.App);
             }
 
-            await server.StartAsync().ConfigureAwait(false);
-            await handoff.ReadyAsync(cancellationToken).ConfigureAwait(false);
+            await server.StartAsync();
+            await handoff.ReadyAsync(cancellationToken);
             server.Open();
             handoff.Orders.DrainAsync = server.UntilUnusedAsync;
             handoff.UntilAtRest = server.UntilAtRestAsync;
@@ -72,18 +69,18 @@ internal static class ObserveHost
             Task[] work = [monitor.RunAsync(stop.Token, attempt.Asked), watch.RunAsync(stop.Token)];
             try
             {
-                await server.RunUntilAsync(work, stop.Token, attempt.Asked).ConfigureAwait(false);
+                await server.RunUntilAsync(work, stop.Token, attempt.Asked);
             }
             finally
             {
-                await stop.CancelAsync().ConfigureAwait(false);
+                await stop.CancelAsync();
                 await Task.WhenAll([changing, .. work]).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
             async Task ChangeAsync()
             {
-                await MemberWatch.WaitForChangeAsync(store, membership, config.Health.Interval, time, stop.Token).ConfigureAwait(false);
-                await stop.CancelAsync().ConfigureAwait(false);
+                await MemberWatch.WaitForChangeAsync(store, membership, config.Health.Interval, time, stop.Token);
+                await stop.CancelAsync();
             }
         }
     }
@@ -92,7 +89,7 @@ internal static class ObserveHost
     {
         try
         {
-            return await Members.ReadAsync(store, cancellationToken).ConfigureAwait(false);
+            return await Members.ReadAsync(store, cancellationToken);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {

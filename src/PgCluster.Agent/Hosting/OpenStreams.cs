@@ -40,14 +40,14 @@ internal sealed partial class OpenStreams(
                 LogEnded(time.GetElapsedTime(_since).TotalSeconds, open);
             }
 
-            await end.CancelAsync().ConfigureAwait(false);
+            await end.CancelAsync();
             await served.WaitAsync(ToEnd, time, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await cut.CancelAsync().ConfigureAwait(false);
+            await cut.CancelAsync();
             await served.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        await app.StopAsync(CancellationToken.None).ConfigureAwait(false);
-        await app.DisposeAsync().ConfigureAwait(false);
+        await app.StopAsync(CancellationToken.None);
+        await app.DisposeAsync();
         end.Dispose();
         cut.Dispose();
     }

@@ -21,22 +21,20 @@ internal static class ProxyHost
         var time = TimeProvider.System;
         using var signals = new StopSignals(cancellationToken);
         using var logs = Daemon.CreateLogs();
-        var store = new EtcdStore(StoreOptions.From(config), time, logs.CreateLogger<EtcdStore>());
-        await using var _ = store.ConfigureAwait(false);
+        await using var store = new EtcdStore(StoreOptions.From(config), time, logs.CreateLogger<EtcdStore>());
 
         // A pooler beside a node is kept by the node's agent, every other by its own proxy: each has exactly one keeper.
         KeptPooler[] kept = config.Nodes.All(n => n.Agent != pooler.Keeper) ? [new KeptPooler(config, pooler, time, logs)] : [];
         try
         {
-            var handoff = await DaemonHandoff.StartAsync(config, $"proxy-{poolerName}", rehearses, time, logs.CreateLogger<DaemonHandoff>(), signals.Token).ConfigureAwait(false);
-            await using var __ = handoff.ConfigureAwait(false);
+            await using var handoff = await DaemonHandoff.StartAsync(config, $"proxy-{poolerName}", rehearses, time, logs.CreateLogger<DaemonHandoff>(), signals.Token);
             while (!signals.Token.IsCancellationRequested)
             {
                 var attempt = handoff.Next;
-                await RunAsync(config, pooler, kept, store, handoff, attempt, time, logs, signals.Token).ConfigureAwait(false);
-                if (attempt.Asked.IsCancellationRequested && await handoff.GiveAsync(attempt, kept, null, signals.Token).ConfigureAwait(false))
+                await RunAsync(config, pooler, kept, store, handoff, attempt, time, logs, signals.Token);
+                if (attempt.Asked.IsCancellationRequested && await handoff.GiveAsync(attempt, kept, null, signals.Token))
                 {
-                    await handoff.EndStreamsAsync(signals.Token).ConfigureAwait(false);
+                    await handoff.EndStreamsAsync(signals.Token);
                     break;
                 }
             }
@@ -47,7 +45,7 @@ internal static class ProxyHost
         {
             foreach (var one in kept)
             {
-                await one.DisposeAsync().ConfigureAwait(false);
+                await one.DisposeAsync();
             }
         }
     }
@@ -56,10 +54,8 @@ internal static class ProxyHost
     private static async Task RunAsync(
         ClusterConfig config, PoolerConfig pooler, KeptPooler[] kept, EtcdStore store, DaemonHandoff handoff, HandoffAttempt attempt, TimeProvider time, ILoggerFactory logs, CancellationToken cancellationToken)
     {
-        var server = DaemonServer.Create(kept.Length > 0 ? pooler.Keeper : null, pooler.Http, config, handoff, time);
-        await using var _ = server.ConfigureAwait(false);
-        var console = KeptPooler.OpenConsole(pooler, time);
-        await using var __ = console.ConfigureAwait(false);
+        await using var server = DaemonServer.Create(kept.Length > 0 ? pooler.Keeper : null, pooler.Http, config, handoff, time);
+        await using var console = KeptPooler.OpenConsole(pooler, time);
         var report = new LeasedKey(store, StoreKeys.Proxies + pooler.Name, config.Agent.StateTtl, config.Agent.KeyRetryInterval, time, logs.CreateLogger<LeasedKey>());
         var template = new PoolerTemplate(pooler.TemplateFile, pooler.ConfigFile, config.Postgres.Database);
         var follower = new PoolerFollower(
@@ -88,8 +84,8 @@ internal static class ProxyHost
             new ProxyEndpoints(config, pooler.Name, follower, report, kept).Map(server.App);
         }
 
-        await server.StartAsync().ConfigureAwait(false);
-        await handoff.ReadyAsync(cancellationToken).ConfigureAwait(false);
+        await server.StartAsync();
+        await handoff.ReadyAsync(cancellationToken);
         if (handoff.TakeInherited() is { } inherited)
         {
             KeptPoolers.GoOnFrom(kept, inherited);
@@ -108,11 +104,11 @@ internal static class ProxyHost
         ];
         try
         {
-            await server.RunUntilAsync(work, stop.Token, attempt.Asked).ConfigureAwait(false);
+            await server.RunUntilAsync(work, stop.Token, attempt.Asked);
         }
         finally
         {
-            await stop.CancelAsync().ConfigureAwait(false);
+            await stop.CancelAsync();
             await Task.WhenAll(work).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

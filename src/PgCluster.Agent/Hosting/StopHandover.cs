@@ -35,7 +35,7 @@ internal sealed partial class StopHandover
         var request = new NodeSuspensionRequest { Node = _node, HandsOver = true, ServerStops = serverStops, Why = why, Actor = _actor };
         try
         {
-            if ((await NodeSuspensions.ReadAsync(_store, cancellationToken).ConfigureAwait(false)).ContainsKey(_node))
+            if ((await NodeSuspensions.ReadAsync(_store, cancellationToken)).ContainsKey(_node))
             {
                 // Whoever took it out of service puts it back, and not this agent when it is started again.
                 LogLeft(_node);
@@ -43,7 +43,7 @@ internal sealed partial class StopHandover
             }
 
             var began = _time.GetTimestamp();
-            while (await TryAsync(request with { Limit = Limit - _time.GetElapsedTime(began) }, cancellationToken).ConfigureAwait(false) is { } obstacle)
+            while (await TryAsync(request with { Limit = Limit - _time.GetElapsedTime(began) }, cancellationToken) is { } obstacle)
             {
                 if (_time.GetElapsedTime(began) + _config.Agent.KeyRetryInterval + ShortestTry > Limit)
                 {
@@ -52,7 +52,7 @@ internal sealed partial class StopHandover
                 }
 
                 LogAgain(_node, obstacle);
-                await Task.Delay(_config.Agent.KeyRetryInterval, _time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(_config.Agent.KeyRetryInterval, _time, cancellationToken);
             }
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
@@ -65,7 +65,7 @@ internal sealed partial class StopHandover
     private async Task<string?> TryAsync(NodeSuspensionRequest request, CancellationToken cancellationToken)
     {
         var handover = new NodeSuspensionOperation(_cluster, request);
-        var plan = await handover.PlanAsync(cancellationToken).ConfigureAwait(false);
+        var plan = await handover.PlanAsync(cancellationToken);
         if (plan.Refusal is { } refusal)
         {
             return Again(refusal.Reason == Reason.LockHeld, refusal.Message);
@@ -76,7 +76,7 @@ internal sealed partial class StopHandover
             return null;
         }
 
-        var report = await handover.RunAsync(null, cancellationToken).ConfigureAwait(false);
+        var report = await handover.RunAsync(null, cancellationToken);
         if (report.Outcome == OperationOutcome.Succeeded)
         {
             LogHandedOver(_node, report.NewPrimary ?? "nobody", report.DurationSeconds);
@@ -105,10 +105,10 @@ internal sealed partial class StopHandover
         {
             try
             {
-                var suspension = (await NodeSuspensions.ReadAsync(_store, cancellationToken).ConfigureAwait(false)).GetValueOrDefault(_node);
+                var suspension = (await NodeSuspensions.ReadAsync(_store, cancellationToken)).GetValueOrDefault(_node);
                 if (suspension is { HandsOver: true } own && own.Owner == _actor)
                 {
-                    await NodeSuspensions.ResumeAsync(_cluster, _node, _actor, cancellationToken).ConfigureAwait(false);
+                    await NodeSuspensions.ResumeAsync(_cluster, _node, _actor, cancellationToken);
                 }
 
                 return;

@@ -24,31 +24,28 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
         var time = TimeProvider.System;
         using var signals = new StopSignals(cancellationToken);
         using var logs = Daemon.CreateLogs();
-        var store = new EtcdStore(StoreOptions.From(loaded.Config), time, logs.CreateLogger<EtcdStore>());
-        await using var _ = store.ConfigureAwait(false);
-        var parts = new NodeParts(time, logs);
-        await using var __ = parts.ConfigureAwait(false);
+        await using var store = new EtcdStore(StoreOptions.From(loaded.Config), time, logs.CreateLogger<EtcdStore>());
+        await using var parts = new NodeParts(time, logs);
         (NodeConfig Self, PacemakerTools Tools)? pacemaker = null;
         if (loaded.Config is { Manager: ClusterManager.Pacemaker } config)
         {
             var self = config.Nodes.FirstOrDefault(n => n.Name == nodeName) ?? throw new PgClusterException(
                 Reason.NodeNotFound, $"no node is named {nodeName}; the configuration has {string.Join(", ", config.Nodes.Select(n => n.Name))}") { Target = nodeName };
             var tools = new PacemakerTools(config.Pacemaker, time);
-            self = await PacemakerDataDirectory.CompleteAsync(self, tools, config.Pacemaker, time, logs.CreateLogger<PacemakerSupervisor>(), signals.Token).ConfigureAwait(false);
-            await parts.UseAsync(config, self).ConfigureAwait(false);
+            self = await PacemakerDataDirectory.CompleteAsync(self, tools, config.Pacemaker, time, logs.CreateLogger<PacemakerSupervisor>(), signals.Token);
+            await parts.UseAsync(config, self);
             pacemaker = (self, tools);
         }
 
-        var handoff = await DaemonHandoff.StartAsync(loaded.Config, $"supervise-{nodeName}", rehearses, time, logs.CreateLogger<DaemonHandoff>(), signals.Token).ConfigureAwait(false);
-        await using var ___ = handoff.ConfigureAwait(false);
+        await using var handoff = await DaemonHandoff.StartAsync(loaded.Config, $"supervise-{nodeName}", rehearses, time, logs.CreateLogger<DaemonHandoff>(), signals.Token);
         var host = new SuperviseHost(loaded, store, parts, handoff, time, logs);
         while (!signals.Token.IsCancellationRequested)
         {
             var replaced = pacemaker is { } under ? host.WorkAsync(under.Self, under.Tools, handoff.Next, signals.Token) : host.WorkOrWaitAsync(nodeName, handoff.Next, signals.Token);
-            if (await replaced.ConfigureAwait(false))
+            if (await replaced)
             {
-                await parts.DisposeAsync().ConfigureAwait(false);
-                await handoff.EndStreamsAsync(signals.Token).ConfigureAwait(false);
+                await parts.DisposeAsync();
+                await handoff.EndStreamsAsync(signals.Token);
                 break;
             }
         }
@@ -60,7 +57,7 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
     private async Task<bool> WorkOrWaitAsync(string nodeName, HandoffAttempt attempt, CancellationToken cancellationToken)
     {
         var log = logs.CreateLogger<SuperviseHost>();
-        var members = await ReadMembersAsync(store, log, cancellationToken).ConfigureAwait(false);
+        var members = await ReadMembersAsync(store, log, cancellationToken);
         var membership = new ClusterMembership(loaded.Config, members);
         if (membership.Config.Nodes.FirstOrDefault(n => n.Name == membership.Config.NodeNamed(nodeName)) is { } member)
         {
@@ -70,15 +67,15 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
                 LogOwnPaths(log, member.DataDirectory, member.LogFile, self.DataDirectory, self.LogFile);
             }
 
-            await parts.UseAsync(membership.Config, self).ConfigureAwait(false);
-            return await WorkAsync(self, membership, attempt, cancellationToken).ConfigureAwait(false);
+            await parts.UseAsync(membership.Config, self);
+            return await WorkAsync(self, membership, attempt, cancellationToken);
         }
 
-        await handoff.ReadyAsync(cancellationToken).ConfigureAwait(false);
+        await handoff.ReadyAsync(cancellationToken);
         if (members.Records.GetValueOrDefault(nodeName) is { Removed: true } record)
         {
             LogRemoved(log, nodeName, record.By ?? "somebody");
-            await LeaveAsync(parts, record.StopServer, log).ConfigureAwait(false);
+            await LeaveAsync(parts, record.StopServer, log);
         }
         else
         {
@@ -87,14 +84,14 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
 
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, attempt.Asked);
         await MemberWatch.WaitForChangeAsync(store, membership, loaded.Config.Agent.ProbeInterval, time, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return await GiveIfAskedAsync(attempt, cancellationToken).ConfigureAwait(false);
+        return await GiveIfAskedAsync(attempt, cancellationToken);
     }
 
     private static async Task LeaveAsync(NodeParts parts, bool stopServer, ILogger log)
     {
         try
         {
-            await parts.LeaveAsync(stopServer).ConfigureAwait(false);
+            await parts.LeaveAsync(stopServer);
         }
         catch (PgClusterException e)
         {
@@ -105,17 +102,15 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
     private async Task<bool> WorkAsync(NodeConfig self, ClusterMembership membership, HandoffAttempt attempt, CancellationToken cancellationToken)
     {
         var config = membership.Config;
-        var services = new NodeServices(self, config, store, parts, handoff, time, logs);
-        await using var _ = services.ConfigureAwait(false);
-        var node = new NodeSupervisor(
+        await using var services = new NodeServices(self, config, store, parts, handoff, time, logs);
+        await using var node = new NodeSupervisor(
             self, membership, parts.Server, new DataDirectory(self.Name, self.DataDirectory), store, services.Peers, services.Consensus, parts.Guard,
             time, logs.CreateLogger<NodeSupervisor>(), ProductVersion.Text, Environment.MachineName, RoleHookProgram.Of(config.Roles, time));
-        await using var __ = node.ConfigureAwait(false);
         var handover = new StopHandover(self.Name, config, store, services.Peers, time, logs.CreateLogger<StopHandover>());
         var agentStop = new AgentStop(config, node, handover, time, logs.CreateLogger<AgentStop>());
         var listening = services.ListenAsync(node, new FailoverMigration(new(store, services.Peers, config, time)), loaded);
-        await handoff.PrepareAsync(() => Task.WhenAll(listening, node.LookAsync(cancellationToken))).ConfigureAwait(false);
-        await services.InheritAsync(cancellationToken).ConfigureAwait(false);
+        await handoff.PrepareAsync(() => Task.WhenAll(listening, node.LookAsync(cancellationToken)));
+        await services.InheritAsync(cancellationToken);
         node.GoOnFrom(parts.Memory);
 
         using var stop = new CancellationTokenSource();
@@ -123,10 +118,10 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
         var changed = membership.Changed.ContinueWith(_ => stop.CancelAsync(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
         var ending = StopWhenAskedAsync(agentStop, stop, cancellationToken);
         await working.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await stop.CancelAsync().ConfigureAwait(false);
+        await stop.CancelAsync();
         await Task.WhenAll(ending, membership.Changed.IsCompleted ? changed : Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await agentStop.StopServerAsync().ConfigureAwait(false);
-        await working.ConfigureAwait(false);
+        await agentStop.StopServerAsync();
+        await working;
         parts.Memory = node.Memory;
         if (!attempt.Asked.IsCancellationRequested)
         {
@@ -135,36 +130,33 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
 
         // A leader renews its lease until its next agent does: that one may need seconds for its first round.
         node.AwaitRelief();
-        if (!await GiveIfAskedAsync(attempt, cancellationToken).ConfigureAwait(false))
+        if (!await GiveIfAskedAsync(attempt, cancellationToken))
         {
             return false;
         }
 
-        await node.UntilRelievedAsync().ConfigureAwait(false);
+        await node.UntilRelievedAsync();
         return true;
     }
 
     private async Task<bool> WorkAsync(NodeConfig self, PacemakerTools pacemaker, HandoffAttempt attempt, CancellationToken cancellationToken)
     {
-        var services = new NodeServices(self, loaded.Config, store, parts, handoff, time, logs);
-        await using (services.ConfigureAwait(false))
+        await using (var services = new NodeServices(self, loaded.Config, store, parts, handoff, time, logs))
         {
-            var servers = new ServerProbe(loaded.Config, time);
-            await using var _ = servers.ConfigureAwait(false);
-            var node = new PacemakerSupervisor(
+            await using var servers = new ServerProbe(loaded.Config, time);
+            await using var node = new PacemakerSupervisor(
                 self, loaded.Config, parts.Server, servers, pacemaker, store, time, logs.CreateLogger<PacemakerSupervisor>(), ProductVersion.Text, Environment.MachineName);
-            await using var __ = node.ConfigureAwait(false);
-            await Task.WhenAll(services.ListenAsync(node, new PacemakerMigration(node.Commands), loaded), node.LookAsync(cancellationToken)).ConfigureAwait(false);
-            await services.InheritAsync(cancellationToken).ConfigureAwait(false);
+            await Task.WhenAll(services.ListenAsync(node, new PacemakerMigration(node.Commands), loaded), node.LookAsync(cancellationToken));
+            await services.InheritAsync(cancellationToken);
             using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            await services.RunAsync(node, attempt, stop).ConfigureAwait(false);
+            await services.RunAsync(node, attempt, stop);
         }
 
-        return await GiveIfAskedAsync(attempt, cancellationToken).ConfigureAwait(false);
+        return await GiveIfAskedAsync(attempt, cancellationToken);
     }
 
     private async Task<bool> GiveIfAskedAsync(HandoffAttempt attempt, CancellationToken cancellationToken) =>
-        attempt.Asked.IsCancellationRequested && await handoff.GiveAsync(attempt, parts.Poolers, parts.Memory, cancellationToken).ConfigureAwait(false);
+        attempt.Asked.IsCancellationRequested && await handoff.GiveAsync(attempt, parts.Poolers, parts.Memory, cancellationToken);
 
     /// <summary>Ends the work when the process is asked to: after its handover, which needs the agent at work.</summary>
     private static async Task StopWhenAskedAsync(AgentStop agentStop, CancellationTokenSource stop, CancellationToken asked)
@@ -175,12 +167,12 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
         {
             try
             {
-                await agentStop.HandOverAsync(stop.Token).ConfigureAwait(false);
+                await agentStop.HandOverAsync(stop.Token);
             }
             finally
             {
                 // Whatever becomes of it: who is asked to stop stops.
-                await stop.CancelAsync().ConfigureAwait(false);
+                await stop.CancelAsync();
             }
         }
     }
@@ -190,7 +182,7 @@ internal sealed partial class SuperviseHost(LoadedConfig loaded, EtcdStore store
     {
         try
         {
-            return await Members.ReadAsync(store, cancellationToken).ConfigureAwait(false);
+            return await Members.ReadAsync(store, cancellationToken);
         }
         catch (PgClusterException e)
         {

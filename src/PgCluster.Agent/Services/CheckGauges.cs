@@ -45,7 +45,7 @@ internal sealed partial class CheckGauges(
 
     public async ValueTask DisposeAsync()
     {
-        await _stop.CancelAsync().ConfigureAwait(false);
+        await _stop.CancelAsync();
 
         // A daemon that stops or hands over does not wait for a check to notice.
         _ = Running.ContinueWith(_ => _stop.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
@@ -69,7 +69,7 @@ internal sealed partial class CheckGauges(
         try
         {
             using var limit = new TimeLimit(Interval, time, _stop.Token);
-            var (checks, store) = await check(limit.Token).ConfigureAwait(false);
+            var (checks, store) = await check(limit.Token);
             _last = new(checks, store, startedAt);
         }
         catch (Exception e) when (!_stop.IsCancellationRequested)

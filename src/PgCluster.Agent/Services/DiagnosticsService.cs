@@ -33,7 +33,7 @@ internal sealed class DiagnosticsService(ClusterConfig config, NodeConfig? node,
             ObservedAt = time.GetUtcNow(),
         };
         var error = config.Notifications.FirstOrDefault(n => n.Name == request.Name) is { } receiver
-            ? (await new NotificationSender(time).SendAsync(receiver, test, context.CancellationToken).ConfigureAwait(false)).Error
+            ? (await new NotificationSender(time).SendAsync(receiver, test, context.CancellationToken)).Error
             : "this agent has no such receiver; add it to [[notifications]] on its host, and reload the agent";
         return new() { Error = error ?? "" };
     }

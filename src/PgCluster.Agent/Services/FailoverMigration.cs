@@ -14,16 +14,16 @@ internal sealed class FailoverMigration(ClusterScope cluster) : IPgcmMigration
         var (store, _, config, _) = cluster;
         try
         {
-            var held = PgcmAccess.OwnLock(await store.GetLockAsync(new StoreKeys(config.Etcd.PrimaryKey).Lock, cancellationToken).ConfigureAwait(false));
+            var held = PgcmAccess.OwnLock(await store.GetLockAsync(new StoreKeys(config.Etcd.PrimaryKey).Lock, cancellationToken));
             var failover = FailoverOperation.For(cluster, new FailoverRequest { HeldLockKey = held.Key, Actor = actor, Why = "asked for by pgcm" });
-            var plan = await failover.PlanAsync(cancellationToken).ConfigureAwait(false);
+            var plan = await failover.PlanAsync(cancellationToken);
             if (plan.Refusal is { } refusal)
             {
                 // That client looks for a synchronous standby first: that there is none comes before whatever else is wrong.
                 throw plan.Checks.Any(c => c.Status == CheckStatus.Failed && IsWithoutStandby(c.Reason)) ? WithoutStandby(refusal) : refusal;
             }
 
-            var report = await failover.RunAsync(null, cancellationToken).ConfigureAwait(false);
+            var report = await failover.RunAsync(null, cancellationToken);
             if (report.ErrorReason is { } reason)
             {
                 throw new PgClusterException(reason, report.Error!);
@@ -38,7 +38,7 @@ internal sealed class FailoverMigration(ClusterScope cluster) : IPgcmMigration
             throw new RpcException(new Status(StatusCode.Unknown, $"failed to migrate: {e.Message}", e));
         }
 
-        var published = await store.GetAsync(config.Etcd.PrimaryKey, cancellationToken).ConfigureAwait(false);
+        var published = await store.GetAsync(config.Etcd.PrimaryKey, cancellationToken);
         var node = PrimaryAddress.TryParse(published?.Value, out var address)
             ? config.Nodes.FirstOrDefault(n => n.Host == address.Host && n.Port == address.Port)
             : null;

@@ -64,22 +64,22 @@ internal sealed class KeptPooler : IAsyncDisposable
         var began = _time.GetTimestamp();
         while (true)
         {
-            var databases = await _console.ShowDatabasesAsync(cancellationToken).ConfigureAwait(false);
+            var databases = await _console.ShowDatabasesAsync(cancellationToken);
             if (target.StraysAmong(databases).Length == 0)
             {
                 return _time.GetElapsedTime(began);
             }
 
-            await Task.Delay(TimeSpan.FromMilliseconds(1), _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(1), _time, cancellationToken);
         }
     }
 
     /// <summary>See <see cref="IPoolerAgent.DropStraysAsync"/>.</summary>
     public async Task<int> DropStraysAsync(PrimaryAddress target, CancellationToken cancellationToken)
     {
-        await Task.Delay(Grace, _time, cancellationToken).ConfigureAwait(false);
-        var there = await Dns.GetHostAddressesAsync(target.Host, cancellationToken).ConfigureAwait(false);
-        var strays = (await _console.ShowServersAsync(cancellationToken).ConfigureAwait(false))
+        await Task.Delay(Grace, _time, cancellationToken);
+        var there = await Dns.GetHostAddressesAsync(target.Host, cancellationToken);
+        var strays = (await _console.ShowServersAsync(cancellationToken))
             .Where(s => s.InUse && (s.Port != target.Port || !IPAddress.TryParse(s.Address, out var address) || !there.Contains(address)))
             .ToArray();
         if (strays.Length == 0)
@@ -87,8 +87,8 @@ internal sealed class KeptPooler : IAsyncDisposable
             return 0;
         }
 
-        var left = await _console.KillClientsAsync(strays, cancellationToken).ConfigureAwait(false);
-        return left.Count == 0 || await Keeper.KillAsync([.. left.Select(s => s.Database).Distinct(StringComparer.Ordinal)], cancellationToken).ConfigureAwait(false)
+        var left = await _console.KillClientsAsync(strays, cancellationToken);
+        return left.Count == 0 || await Keeper.KillAsync([.. left.Select(s => s.Database).Distinct(StringComparer.Ordinal)], cancellationToken)
             ? strays.Length
             : strays.Length - left.Count;
     }
@@ -101,7 +101,7 @@ internal sealed class KeptPooler : IAsyncDisposable
             throw new PgClusterException(Reason.LockHeld, $"Pooler {Config.Name} is paused for {lease.Holder} until {lease.ExpiresAt:O}, and PgBouncer hands nothing over then.") { Target = Config.Name };
         }
 
-        var plan = await _restart.PlanAsync(mayDrop, cancellationToken).ConfigureAwait(false);
+        var plan = await _restart.PlanAsync(mayDrop, cancellationToken);
         if (planOnly)
         {
             return plan;
@@ -109,19 +109,19 @@ internal sealed class KeptPooler : IAsyncDisposable
 
         if (plan.Rolling)
         {
-            var rolling = await Keeper.WhileServingAsync(_restart.BeginRollingAsync, cancellationToken).ConfigureAwait(false);
-            return await _restart.WaitAsync(rolling with { Done = LogAsync(rolling.Done) }, ClientsLeave, mayDrop, cancellationToken).ConfigureAwait(false);
+            var rolling = await Keeper.WhileServingAsync(_restart.BeginRollingAsync, cancellationToken);
+            return await _restart.WaitAsync(rolling with { Done = LogAsync(rolling.Done) }, ClientsLeave, mayDrop, cancellationToken);
         }
 
-        await _restart.WaitUntilCalmAsync(mayDrop, cancellationToken).ConfigureAwait(false);
-        return await LogAsync(Keeper.WhileServingAsync(() => _restart.RunAsync(mayDrop), cancellationToken)).ConfigureAwait(false);
+        await _restart.WaitUntilCalmAsync(mayDrop, cancellationToken);
+        return await LogAsync(Keeper.WhileServingAsync(() => _restart.RunAsync(mayDrop), cancellationToken));
     }
 
     private async Task<PoolerRestart> LogAsync(Task<PoolerRestart> restart)
     {
         try
         {
-            var done = await restart.ConfigureAwait(false);
+            var done = await restart;
             KeptPoolerLog.Restarted(_logger, Config.Name, done.OldPid, done.OldVersion, done.NewPid, done.NewVersion, done.ClientsKept, done.Clients, done.ElapsedMs);
             return done;
         }
@@ -134,8 +134,8 @@ internal sealed class KeptPooler : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await Keeper.DisposeAsync().ConfigureAwait(false);
-        await _console.DisposeAsync().ConfigureAwait(false);
+        await Keeper.DisposeAsync();
+        await _console.DisposeAsync();
     }
 
     private static PgBouncerAddress AddressOf(PoolerConfig pooler) => new(pooler.SocketDirectory.Length > 0 ? pooler.SocketDirectory : pooler.Host, pooler.Port) { CaFile = pooler.CaFile };

@@ -16,7 +16,7 @@ internal static class KeptPoolers
         var pauses = new Dictionary<string, KeptPause>(StringComparer.Ordinal);
         foreach (var pooler in poolers)
         {
-            pauses[pooler.Config.Name] = await pooler.Keeper.GiveAwayAsync(cancellationToken).ConfigureAwait(false);
+            pauses[pooler.Config.Name] = await pooler.Keeper.GiveAwayAsync(cancellationToken);
         }
 
         return pauses;

@@ -33,16 +33,16 @@ internal sealed partial class LeasedKey(IClusterStore store, string key, TimeSpa
                 Volatile.Write(ref _changed, changed);
                 try
                 {
-                    var lease = await _kept.GetAsync(cancellationToken).ConfigureAwait(false);
+                    var lease = await _kept.GetAsync(cancellationToken);
                     if (value() is var now && (lease, now) != written)
                     {
                         written = null;
-                        await store.PutAsync(key, now, lease, cancellationToken).ConfigureAwait(false);
+                        await store.PutAsync(key, now, lease, cancellationToken);
                         written = (lease, now);
                     }
 
                     using var lost = lease.Lost.Register(Wake);
-                    await changed.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+                    await changed.Task.WaitAsync(cancellationToken);
                 }
                 catch (PgClusterException e)
                 {
@@ -58,7 +58,7 @@ internal sealed partial class LeasedKey(IClusterStore store, string key, TimeSpa
         }
         finally
         {
-            await _kept.EndAsync(followed.IsCancellationRequested).ConfigureAwait(false);
+            await _kept.EndAsync(followed.IsCancellationRequested);
         }
     }
 

@@ -15,16 +15,16 @@ internal sealed class NodeAgentService(AgentCommands node, DataLossCheck dataLos
 {
     public override async Task<GetStatusResponse> GetStatus(GetStatusRequest request, ServerCallContext context)
     {
-        var report = await node.GetStatusAsync(context.CancellationToken).ConfigureAwait(false);
+        var report = await node.GetStatusAsync(context.CancellationToken);
         return new() { StatusJson = (lag?.Measure(report) ?? report).ToJson() };
     }
 
     public override async Task<VoteResponse> Vote(VoteRequest request, ServerCallContext context) =>
-        new() { StatusJson = (await Native("asked for its vote").VoteAsync(context.CancellationToken).ConfigureAwait(false)).ToJson() };
+        new() { StatusJson = (await Native("asked for its vote").VoteAsync(context.CancellationToken)).ToJson() };
 
     public override async Task<VouchResponse> Vouch(VouchRequest request, ServerCallContext context)
     {
-        await Native("asked to vouch").VouchAsync(request.Leader, request.Term, request.StoreIsFull, context.CancellationToken).ConfigureAwait(false);
+        await Native("asked to vouch").VouchAsync(request.Leader, request.Term, request.StoreIsFull, context.CancellationToken);
         return new();
     }
 
@@ -32,124 +32,124 @@ internal sealed class NodeAgentService(AgentCommands node, DataLossCheck dataLos
     {
         Transactions =
         {
-            (await node.GetOpenTransactionsAsync(TimeSpan.FromMilliseconds(request.OlderThanMs), context.CancellationToken).ConfigureAwait(false))
+            (await node.GetOpenTransactionsAsync(TimeSpan.FromMilliseconds(request.OlderThanMs), context.CancellationToken))
                 .Select(PeerMessages.ToWire),
         },
     };
 
     public override async Task<GetUnloggedTablesResponse> GetUnloggedTables(GetUnloggedTablesRequest request, ServerCallContext context)
     {
-        var found = await node.GetUnloggedTablesAsync(context.CancellationToken).ConfigureAwait(false);
+        var found = await node.GetUnloggedTablesAsync(context.CancellationToken);
         return new() { Tables = { found.Names }, UnreadDatabases = { found.Unread } };
     }
 
     public override async Task<InspectServerResponse> InspectServer(InspectServerRequest request, ServerCallContext context)
     {
-        var inspection = await node.InspectServerAsync(request.Upstreams, context.CancellationToken).ConfigureAwait(false);
+        var inspection = await node.InspectServerAsync(request.Upstreams, context.CancellationToken);
         return new() { InspectionJson = JsonSerializer.Serialize(inspection, EngineJson.Default.NodeInspection) };
     }
 
     public override async Task<TerminateSessionsResponse> TerminateSessions(TerminateSessionsRequest request, ServerCallContext context) => new()
     {
-        Terminated = await node.TerminateSessionsAsync(PeerMessages.FromWire(request.Operation), request.Pids, context.CancellationToken).ConfigureAwait(false),
+        Terminated = await node.TerminateSessionsAsync(PeerMessages.FromWire(request.Operation), request.Pids, context.CancellationToken),
     };
 
     public override async Task<CheckpointResponse> Checkpoint(CheckpointRequest request, ServerCallContext context)
     {
-        await node.CheckpointAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken).ConfigureAwait(false);
+        await node.CheckpointAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken);
         return new();
     }
 
     public override async Task<StopPrimaryResponse> StopPrimary(StopPrimaryRequest request, ServerCallContext context)
     {
         var shutdown = await Native("stopped").StopPrimaryAsync(
-            PeerMessages.FromWire(request.Operation), request.Target, TimeSpan.FromMilliseconds(request.ExpiryMs), context.CancellationToken).ConfigureAwait(false);
+            PeerMessages.FromWire(request.Operation), request.Target, TimeSpan.FromMilliseconds(request.ExpiryMs), context.CancellationToken);
         return new() { Clean = shutdown.Clean, CheckpointLsn = shutdown.CheckpointLsn.Value, Timeline = shutdown.Timeline };
     }
 
     public override async Task<RestartPrimaryResponse> RestartPrimary(RestartPrimaryRequest request, ServerCallContext context)
     {
-        await Native("started").RestartPrimaryAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken).ConfigureAwait(false);
+        await Native("started").RestartPrimaryAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken);
         return new();
     }
 
     public override async Task<WaitForReplayResponse> WaitForReplay(WaitForReplayRequest request, ServerCallContext context) => new()
     {
-        ReplayedLsn = (await node.WaitForReplayAsync(new Lsn(request.Lsn), context.CancellationToken).ConfigureAwait(false)).Value,
+        ReplayedLsn = (await node.WaitForReplayAsync(new Lsn(request.Lsn), context.CancellationToken)).Value,
     };
 
     public override async Task<PromoteResponse> Promote(PromoteRequest request, ServerCallContext context)
     {
         var operation = PeerMessages.FromWire(request.Operation);
-        await dataLoss.RefuseAsync(CallerAccess.NamesOf(context), operation, node, context.CancellationToken).ConfigureAwait(false);
-        return PeerMessages.ToWire(await Native("promoted").PromoteAsync(operation, context.CancellationToken).ConfigureAwait(false));
+        await dataLoss.RefuseAsync(CallerAccess.NamesOf(context), operation, node, context.CancellationToken);
+        return PeerMessages.ToWire(await Native("promoted").PromoteAsync(operation, context.CancellationToken));
     }
 
     public override async Task<FollowResponse> Follow(FollowRequest request, ServerCallContext context)
     {
         await Native("made a standby of another").FollowAsync(
             PeerMessages.FromWire(request.Operation),
-            new UpstreamAddress(request.UpstreamName, request.UpstreamHost, request.UpstreamPort), context.CancellationToken).ConfigureAwait(false);
+            new UpstreamAddress(request.UpstreamName, request.UpstreamHost, request.UpstreamPort), context.CancellationToken);
         return new() { Streaming = true };
     }
 
     public override async Task<SurveyResponse> Survey(SurveyRequest request, ServerCallContext context) => new()
     {
-        SurveyJson = (await Native("taken under management").SurveyAsync([.. request.Others.Select(PeerMessages.FromWire)], context.CancellationToken).ConfigureAwait(false)).ToJson(),
+        SurveyJson = (await Native("taken under management").SurveyAsync([.. request.Others.Select(PeerMessages.FromWire)], context.CancellationToken)).ToJson(),
     };
 
     public override async Task<AdoptResponse> Adopt(AdoptRequest request, ServerCallContext context)
     {
         await Native("adopted").AdoptAsync(
-            PeerMessages.FromWire(request.Operation), request.SystemIdentifier, PeerMessages.FromWire(request.Upstream), context.CancellationToken).ConfigureAwait(false);
+            PeerMessages.FromWire(request.Operation), request.SystemIdentifier, PeerMessages.FromWire(request.Upstream), context.CancellationToken);
         return new();
     }
 
     public override async Task<MakeServerResponse> MakeServer(MakeServerRequest request, ServerCallContext context) => new()
     {
         SystemIdentifier = await Native("made").MakeServerAsync(
-            PeerMessages.FromWire(request.Operation), request.Locale, request.Encoding, context.CancellationToken).ConfigureAwait(false),
+            PeerMessages.FromWire(request.Operation), request.Locale, request.Encoding, context.CancellationToken),
     };
 
     public override async Task<BeginServerResponse> BeginServer(BeginServerRequest request, ServerCallContext context)
     {
-        await Native("begun").BeginServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken).ConfigureAwait(false);
+        await Native("begun").BeginServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken);
         return new();
     }
 
     public override async Task<DiscardServerResponse> DiscardServer(DiscardServerRequest request, ServerCallContext context) => new()
     {
-        Discarded = await Native("discarded").DiscardServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken).ConfigureAwait(false),
+        Discarded = await Native("discarded").DiscardServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken),
     };
 
     public override async Task<InspectRejoinResponse> InspectRejoin(InspectRejoinRequest request, ServerCallContext context) =>
         PeerMessages.ToWire(await node.InspectRejoinAsync(
-        new UpstreamAddress(request.UpstreamName, request.UpstreamHost, request.UpstreamPort), context.CancellationToken).ConfigureAwait(false));
+        new UpstreamAddress(request.UpstreamName, request.UpstreamHost, request.UpstreamPort), context.CancellationToken));
 
     public override async Task<RejoinResponse> Rejoin(RejoinRequest request, ServerCallContext context)
     {
         var outcome = await node.RejoinAsync(
             PeerMessages.FromWire(request.Operation), new UpstreamAddress(request.UpstreamName, request.UpstreamHost, request.UpstreamPort),
-            PeerMessages.FromWire(request), context.CancellationToken).ConfigureAwait(false);
+            PeerMessages.FromWire(request), context.CancellationToken);
         return new() { Method = outcome.Method.ToString(), KeptDirectory = outcome.KeptDirectory ?? "" };
     }
 
     public override async Task<RestartServerResponse> RestartServer(RestartServerRequest request, ServerCallContext context)
     {
-        await Native("restarted").RestartServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken).ConfigureAwait(false);
+        await Native("restarted").RestartServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken);
         return new();
     }
 
     public override async Task<GetSessionsResponse> GetSessions(GetSessionsRequest request, ServerCallContext context) => new()
     {
-        Sessions = { (await node.GetSessionsAsync(context.CancellationToken).ConfigureAwait(false)).Select(PeerMessages.ToWire) },
+        Sessions = { (await node.GetSessionsAsync(context.CancellationToken)).Select(PeerMessages.ToWire) },
     };
 
     public override async Task<AdjustRolesResponse> AdjustRoles(AdjustRolesRequest request, ServerCallContext context) => new()
     {
         PlanJson = RolePlanJson.ToJson(await Native("given a role").AdjustRolesAsync(
             new RoleAdjustmentRequest { MaxSteps = request.MaxSteps, PlanOnly = request.PlanOnly, Why = request.Why, Actor = request.Actor, Certificate = CallerAccess.NamesOf(context)?[0] },
-            context.CancellationToken).ConfigureAwait(false)),
+            context.CancellationToken)),
     };
 
     /// <summary>The agent that manages its server itself: nothing is done behind Pacemaker's back.</summary>

@@ -33,7 +33,7 @@ internal sealed class NodeEndpoints(
         routes.MapMethods("/metrics", Methods, async context =>
         {
             context.Response.ContentType = PrometheusText.ContentType;
-            await context.Response.WriteAsync(Metrics(), context.RequestAborted).ConfigureAwait(false);
+            await context.Response.WriteAsync(Metrics(), context.RequestAborted);
         });
     }
 
@@ -65,7 +65,7 @@ internal sealed class NodeEndpoints(
         {
             context.Response.StatusCode = StatusCodes.Status400BadRequest;
             context.Response.ContentType = "text/plain; charset=utf-8";
-            await context.Response.WriteAsync($"{lag}={bad} is no limit; expected {LagLimit.Expected}\n", context.RequestAborted).ConfigureAwait(false);
+            await context.Response.WriteAsync($"{lag}={bad} is no limit; expected {LagLimit.Expected}\n", context.RequestAborted);
             return;
         }
 
@@ -73,7 +73,7 @@ internal sealed class NodeEndpoints(
         var holds = report?.Postgres is { } status && yes(status) && asked.All(a => a.Limit!.Holds(status, End));
         context.Response.StatusCode = holds ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
         context.Response.ContentType = "application/json";
-        await context.Response.WriteAsync(report?.ToJson() ?? "{}", context.RequestAborted).ConfigureAwait(false);
+        await context.Response.WriteAsync(report?.ToJson() ?? "{}", context.RequestAborted);
     });
 
     private string Metrics()

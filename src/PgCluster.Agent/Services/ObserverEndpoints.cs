@@ -24,7 +24,7 @@ internal sealed class ObserverEndpoints(HealthMonitor monitor, HealthGauges gaug
             text.Gauge("pgcluster_observer_speaks", "1 while what this observer sees is in etcd, not older than health.failover_timeout.", Speaks ? 1 : 0);
             gauges.AddTo(text);
             context.Response.ContentType = PrometheusText.ContentType;
-            await context.Response.WriteAsync(text.ToString(), context.RequestAborted).ConfigureAwait(false);
+            await context.Response.WriteAsync(text.ToString(), context.RequestAborted);
         });
     }
 

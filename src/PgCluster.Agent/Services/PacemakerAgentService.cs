@@ -11,33 +11,33 @@ internal sealed class PacemakerAgentService(IPacemakerAgent node) : PacemakerAge
 {
     public override async Task<SimulateMoveResponse> SimulateMove(SimulateMoveRequest request, ServerCallContext context) => new()
     {
-        Actions = { await node.SimulateMoveAsync(request.Target, context.CancellationToken).ConfigureAwait(false) },
+        Actions = { await node.SimulateMoveAsync(request.Target, context.CancellationToken) },
     };
 
     public override async Task<MoveResponse> Move(MoveRequest request, ServerCallContext context)
     {
-        await node.MoveAsync(PeerMessages.FromWire(request.Operation), request.Target, context.CancellationToken).ConfigureAwait(false);
+        await node.MoveAsync(PeerMessages.FromWire(request.Operation), request.Target, context.CancellationToken);
         return new();
     }
 
     public override async Task<PromoteResponse> WaitForPromotion(WaitForPromotionRequest request, ServerCallContext context) =>
-        PeerMessages.ToWire(await node.WaitForPromotionAsync(PeerMessages.FromWire(request.Operation), request.Node, context.CancellationToken).ConfigureAwait(false));
+        PeerMessages.ToWire(await node.WaitForPromotionAsync(PeerMessages.FromWire(request.Operation), request.Node, context.CancellationToken));
 
     public override async Task<ClearMoveResponse> ClearMove(ClearMoveRequest request, ServerCallContext context)
     {
-        await node.ClearMoveAsync(context.CancellationToken).ConfigureAwait(false);
+        await node.ClearMoveAsync(context.CancellationToken);
         return new();
     }
 
     public override async Task<SetStandbyResponse> SetStandby(SetStandbyRequest request, ServerCallContext context)
     {
-        await node.SetStandbyAsync(PeerMessages.FromWire(request.Operation), request.Node, context.CancellationToken).ConfigureAwait(false);
+        await node.SetStandbyAsync(PeerMessages.FromWire(request.Operation), request.Node, context.CancellationToken);
         return new();
     }
 
     public override async Task<SettleResponse> Settle(SettleRequest request, ServerCallContext context) => new()
     {
         Done = await node.SettleAsync(
-            PeerMessages.FromWire(request.Operation), new UpstreamAddress(request.UpstreamName, request.UpstreamHost, request.UpstreamPort), context.CancellationToken).ConfigureAwait(false),
+            PeerMessages.FromWire(request.Operation), new UpstreamAddress(request.UpstreamName, request.UpstreamHost, request.UpstreamPort), context.CancellationToken),
     };
 }

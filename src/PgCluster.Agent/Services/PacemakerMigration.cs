@@ -8,17 +8,17 @@ internal sealed class PacemakerMigration(PacemakerCommands node) : IPgcmMigratio
 {
     public async Task<(string Node, string Address)> MigrateAsync(string actor, CancellationToken cancellationToken)
     {
-        var target = await OrAsync(() => node.FindSynchronousAsync(cancellationToken), "failed to query cib").ConfigureAwait(false)
+        var target = await OrAsync(() => node.FindSynchronousAsync(cancellationToken), "failed to query cib")
             ?? throw new RpcException(new Status(StatusCode.NotFound, "failed to find sync node"));
-        var address = await OrAsync(() => node.GetAddressAsync(target, cancellationToken), "failed to resolve sync host IP address").ConfigureAwait(false);
-        await OrAsync(() => node.MoveForLockHolderAsync(target.Name, cancellationToken), $"'crm resource migrate {target.Name}' failed").ConfigureAwait(false);
+        var address = await OrAsync(() => node.GetAddressAsync(target, cancellationToken), "failed to resolve sync host IP address");
+        await OrAsync(() => node.MoveForLockHolderAsync(target.Name, cancellationToken), $"'crm resource migrate {target.Name}' failed");
         return (target.Name, address);
     }
 
     public Task UnmigrateAsync(CancellationToken cancellationToken) => OrAsync(
         async () =>
         {
-            await node.ClearMoveAsync(cancellationToken).ConfigureAwait(false);
+            await node.ClearMoveAsync(cancellationToken);
             return true;
         },
         "crm resource unmigrate failed");
@@ -27,7 +27,7 @@ internal sealed class PacemakerMigration(PacemakerCommands node) : IPgcmMigratio
     {
         try
         {
-            return await call().ConfigureAwait(false);
+            return await call();
         }
         catch (PgClusterException e)
         {

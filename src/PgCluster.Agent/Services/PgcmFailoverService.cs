@@ -20,7 +20,7 @@ internal sealed class PgcmFailoverService(IReadOnlyList<KeptPooler> poolers, IPg
 
     public override async Task<PauseResponse> pause(PauseRequest request, ServerCallContext context)
     {
-        await Task.WhenAll(poolers.Select(p => p.LetLoginsEndAsync(context.CancellationToken))).ConfigureAwait(false);
+        await Task.WhenAll(poolers.Select(p => p.LetLoginsEndAsync(context.CancellationToken)));
         var created = time.GetUtcNow();
 
         // It means "never" by 0, and here every pause ends.
@@ -28,7 +28,7 @@ internal sealed class PgcmFailoverService(IReadOnlyList<KeptPooler> poolers, IPg
         try
         {
             await Task.WhenAll(poolers.Select(p => p.Keeper.PauseLegacyAsync(
-                LeaseId, Caller(context), TimeSpan.FromSeconds(request.Timeout), expiry, context.CancellationToken))).ConfigureAwait(false);
+                LeaseId, Caller(context), TimeSpan.FromSeconds(request.Timeout), expiry, context.CancellationToken)));
         }
         catch (PgClusterException e) when (e.Reason == Reason.PauseTimeout)
         {
@@ -46,7 +46,7 @@ internal sealed class PgcmFailoverService(IReadOnlyList<KeptPooler> poolers, IPg
     {
         try
         {
-            await Task.WhenAll(poolers.Select(p => p.Keeper.ResumeAsync(null, context.CancellationToken))).ConfigureAwait(false);
+            await Task.WhenAll(poolers.Select(p => p.Keeper.ResumeAsync(null, context.CancellationToken)));
         }
         catch (PgClusterException e)
         {
@@ -58,13 +58,13 @@ internal sealed class PgcmFailoverService(IReadOnlyList<KeptPooler> poolers, IPg
 
     public override async Task<MigrateResponse> migrate(Protos.Pgcm.Empty request, ServerCallContext context)
     {
-        var (node, address) = await migration.MigrateAsync(Caller(context), context.CancellationToken).ConfigureAwait(false);
+        var (node, address) = await migration.MigrateAsync(Caller(context), context.CancellationToken);
         return new MigrateResponse { MigratingTo = node, Address = address, CreatedAt = Now() };
     }
 
     public override async Task<UnmigrateResponse> unmigrate(Protos.Pgcm.Empty request, ServerCallContext context)
     {
-        await migration.UnmigrateAsync(context.CancellationToken).ConfigureAwait(false);
+        await migration.UnmigrateAsync(context.CancellationToken);
         return new UnmigrateResponse { CreatedAt = Now() };
     }
 

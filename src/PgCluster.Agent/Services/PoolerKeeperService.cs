@@ -11,7 +11,7 @@ internal sealed class PoolerKeeperService(IReadOnlyList<KeptPooler> poolers) : P
 {
     public override async Task<GetPoolerResponse> GetPooler(GetPoolerRequest request, ServerCallContext context) => new()
     {
-        PoolerJson = PoolerRegistration.ToJson(await Find(request.Pooler).ProbeAsync(context.CancellationToken).ConfigureAwait(false)),
+        PoolerJson = PoolerRegistration.ToJson(await Find(request.Pooler).ProbeAsync(context.CancellationToken)),
     };
 
     public override async Task<PausePoolerResponse> Pause(PausePoolerRequest request, ServerCallContext context)
@@ -21,43 +21,43 @@ internal sealed class PoolerKeeperService(IReadOnlyList<KeptPooler> poolers) : P
         // No login ends at a primary that is gone.
         if (!PromotionPause.Is(request.LeaseId))
         {
-            await pooler.LetLoginsEndAsync(context.CancellationToken).ConfigureAwait(false);
+            await pooler.LetLoginsEndAsync(context.CancellationToken);
         }
 
         var lease = await pooler.Keeper.PauseAsync(
             request.LeaseId, request.Holder, TimeSpan.FromMilliseconds(request.TimeoutMs), TimeSpan.FromMilliseconds(request.ExpiryMs),
-            context.CancellationToken).ConfigureAwait(false);
+            context.CancellationToken);
         return new() { Lease = PeerMessages.ToWire(lease) };
     }
 
     public override async Task<PausePoolerResponse> PreparePause(PausePoolerRequest request, ServerCallContext context)
     {
-        await Find(request.Pooler).PreparePauseAsync(context.CancellationToken).ConfigureAwait(false);
+        await Find(request.Pooler).PreparePauseAsync(context.CancellationToken);
         return new();
     }
 
     public override async Task<ResumePoolerResponse> Resume(ResumePoolerRequest request, ServerCallContext context) => new()
     {
         Resumed = request.ForGood
-            ? await Find(request.Pooler).Keeper.FinishAsync(request.LeaseId, context.CancellationToken).ConfigureAwait(false)
-            : await Find(request.Pooler).Keeper.ResumeAsync(request.LeaseId.Length > 0 ? request.LeaseId : null, context.CancellationToken).ConfigureAwait(false),
+            ? await Find(request.Pooler).Keeper.FinishAsync(request.LeaseId, context.CancellationToken)
+            : await Find(request.Pooler).Keeper.ResumeAsync(request.LeaseId.Length > 0 ? request.LeaseId : null, context.CancellationToken),
     };
 
     public override async Task<ConfirmTargetResponse> ConfirmTarget(ConfirmTargetRequest request, ServerCallContext context) => new()
     {
         WaitedMs = (await Find(request.Pooler).ConfirmTargetAsync(
             new PoolerTarget(new PrimaryAddress(request.Host, request.Port), null, request.InsteadOf.Length > 0 ? request.InsteadOf : null),
-            context.CancellationToken).ConfigureAwait(false)).TotalMilliseconds,
+            context.CancellationToken)).TotalMilliseconds,
     };
 
     public override async Task<DropStraysResponse> DropStrays(DropStraysRequest request, ServerCallContext context) => new()
     {
-        Dropped = await Find(request.Pooler).DropStraysAsync(new PrimaryAddress(request.Host, request.Port), context.CancellationToken).ConfigureAwait(false),
+        Dropped = await Find(request.Pooler).DropStraysAsync(new PrimaryAddress(request.Host, request.Port), context.CancellationToken),
     };
 
     public override async Task<RestartPoolerResponse> RestartPooler(RestartPoolerRequest request, ServerCallContext context) => new()
     {
-        RestartJson = PoolerRestartJson.ToJson(await Find(request.Pooler).RestartAsync(request.MayDrop, request.PlanOnly, context.CancellationToken).ConfigureAwait(false)),
+        RestartJson = PoolerRestartJson.ToJson(await Find(request.Pooler).RestartAsync(request.MayDrop, request.PlanOnly, context.CancellationToken)),
     };
 
     private KeptPooler Find(string name) => poolers.FirstOrDefault(p => p.Config.Name == name) ?? throw new PgClusterException(

@@ -23,6 +23,6 @@ internal sealed class ProxyEndpoints(
         text.AddPauses(kept);
         text.AddProcess(config);
         context.Response.ContentType = PrometheusText.ContentType;
-        await context.Response.WriteAsync(text.ToString(), context.RequestAborted).ConfigureAwait(false);
+        await context.Response.WriteAsync(text.ToString(), context.RequestAborted);
     });
 }

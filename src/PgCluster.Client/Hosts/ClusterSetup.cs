@@ -40,8 +40,7 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
             HostTexts.EtcdDataDirectory(request.Name), "/etc/pgbouncer/pgbouncer.ini.template",
             .. request.Adopt ? (string[])[] : [ClusterBlueprint.DataDirectoryOf(request.Name)],
         ];
-        _hosts = await Task.WhenAll(request.Nodes.Select(SshTarget.Parse).ToList().Select(target => SurveyAsync(target, paths, cancellationToken)))
-            .ConfigureAwait(false);
+        _hosts = await Task.WhenAll(request.Nodes.Select(SshTarget.Parse).ToList().Select(target => SurveyAsync(target, paths, cancellationToken)));
         var kind = request.Adopt ? "adopt-hosts" : "create-hosts";
         return MakePlan(new OperationPlan { Kind = kind, Cluster = request.Name, Checks = [.. Check()] }, AddSteps);
     }
@@ -131,7 +130,7 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
     private void HostStep(string name, string text, TimeSpan timeout, Func<HostSurvey, CancellationToken, Task> action) =>
         Step(name, text, Names, timeout, async token =>
         {
-            await AtOnce.EachAsync(Names, node => action(HostNamed(node), token)).ConfigureAwait(false);
+            await AtOnce.EachAsync(Names, node => action(HostNamed(node), token));
             return "";
         });
 
@@ -153,26 +152,26 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
         var initialize = new InitializeRequest { New = !request.Adopt, Why = request.Why, Actor = Actor };
         await UntilAsync(ServicesStart, async () =>
         {
-            if (await cluster.IsInitializedAsync(cancellationToken).ConfigureAwait(false))
+            if (await cluster.IsInitializedAsync(cancellationToken))
             {
                 return null;
             }
 
-            var operation = await cluster.PrepareAsync(initialize, cancellationToken).ConfigureAwait(false);
-            return operation.Plan.Refusal ?? ErrorOf(await operation.RunAsync(null, cancellationToken).ConfigureAwait(false));
-        }, cancellationToken).ConfigureAwait(false);
-        var nodes = await cluster.WaitForNodesAsync(null, NodeCondition.Ready, StepTimeout, null, cancellationToken).ConfigureAwait(false);
+            var operation = await cluster.PrepareAsync(initialize, cancellationToken);
+            return operation.Plan.Refusal ?? ErrorOf(await operation.RunAsync(null, cancellationToken));
+        }, cancellationToken);
+        var nodes = await cluster.WaitForNodesAsync(null, NodeCondition.Ready, StepTimeout, null, cancellationToken);
         return $"{nodes.First(node => node.Role == NodeRole.Primary).Name} is the primary";
     }
 
     private async Task<string> CreateApplicationRoleAsync(ClusterConnection cluster, CancellationToken cancellationToken)
     {
         var (role, port) = (ClusterBlueprint.ApplicationRole, ClusterBlueprint.PostgresPort);
-        var primary = (await cluster.GetClusterAsync(cancellationToken).ConfigureAwait(false)).Primary
+        var primary = (await cluster.GetClusterAsync(cancellationToken)).Primary
             ?? throw new PgClusterException(Reason.NoPrimary, "the cluster has no primary");
         await Ssh(HostNamed(primary).Target).RunAsync(
             ServerScripts.CreateRole(port, role, "", Folder.PasswordOf(role)) + ServerScripts.GiveDatabase(port, request.Database, role),
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
         return $"its password is in {Folder.PasswordFile}";
     }
 
@@ -182,20 +181,19 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
         var began = Time.GetTimestamp();
         await UntilAsync(ServicesStart, async () =>
         {
-            var checks = await cluster.CheckAsync(cancellationToken).ConfigureAwait(false);
+            var checks = await cluster.CheckAsync(cancellationToken);
             Warnings = [.. checks.Where(check => check.Status == CheckStatus.Warning)];
             var open = checks.FirstOrDefault(check => check.Status == CheckStatus.Failed)
                 ?? (Time.GetElapsedTime(began) < WarningsSettle && Warnings is [var warning, ..] ? warning : null);
             return open is null ? null : new PgClusterException(open.Reason, open.InOneLine());
-        }, cancellationToken).ConfigureAwait(false);
+        }, cancellationToken);
         return Warnings.Count == 0 ? "no warning" : $"warnings: {string.Join(", ", Warnings.Select(check => check.Name))}";
     }
 
     private async Task<string> ConnectedAsync(Func<ClusterConnection, CancellationToken, Task<string>> action, CancellationToken cancellationToken)
     {
-        var cluster = ClusterConnection.Open(Folder.ConfigFile);
-        await using var _ = cluster.ConfigureAwait(false);
-        return await action(cluster, cancellationToken).ConfigureAwait(false);
+        await using var cluster = ClusterConnection.Open(Folder.ConfigFile);
+        return await action(cluster, cancellationToken);
     }
 
     private HostSurvey HostNamed(string node) => _hosts.First(host => host.Name == node);

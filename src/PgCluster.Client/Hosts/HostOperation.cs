@@ -32,15 +32,15 @@ internal abstract class HostOperation(ClusterFolder folder, IReadOnlyList<string
             return;
         }
 
-        var package = await File.ReadAllBytesAsync(packages.First(p => ArchitectureOf(p) == host.Architecture), cancellationToken).ConfigureAwait(false);
-        await Ssh(host.Target).UploadAsync(package, HostScripts.PackagePath, cancellationToken).ConfigureAwait(false);
+        var package = await File.ReadAllBytesAsync(packages.First(p => ArchitectureOf(p) == host.Architecture), cancellationToken);
+        await Ssh(host.Target).UploadAsync(package, HostScripts.PackagePath, cancellationToken);
         string[] names =
         [
             string.Create(CultureInfo.InvariantCulture, $"postgresql-{needs.PostgresVersion}"), "dbus", "logrotate",
             .. needs.Pooler ? ["pgbouncer"] : (string[])[],
             .. needs.Etcd ? ["etcd-server", "etcd-client"] : (string[])[],
         ];
-        await Ssh(host.Target).RunAsync(HostScripts.Install(names), cancellationToken).ConfigureAwait(false);
+        await Ssh(host.Target).RunAsync(HostScripts.Install(names), cancellationToken);
     }
 
     protected Task CopyFilesAsync(HostSurvey host, CancellationToken cancellationToken) => Ssh(host.Target).RunAsync(
@@ -51,7 +51,7 @@ internal abstract class HostOperation(ClusterFolder folder, IReadOnlyList<string
     protected async Task UntilAsync(TimeSpan patience, Func<Task<PgClusterException?>> attempt, CancellationToken cancellationToken)
     {
         var began = Time.GetTimestamp();
-        while (await TryAsync().ConfigureAwait(false) is { } obstacle)
+        while (await TryAsync() is { } obstacle)
         {
             // The lock of an interrupted run expires after failover.lock_ttl.
             if (Time.GetElapsedTime(began) >= patience && obstacle.Reason != Reason.LockHeld)
@@ -59,14 +59,14 @@ internal abstract class HostOperation(ClusterFolder folder, IReadOnlyList<string
                 throw obstacle;
             }
 
-            await Task.Delay(PollInterval, Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(PollInterval, Time, cancellationToken);
         }
 
         async Task<PgClusterException?> TryAsync()
         {
             try
             {
-                return await attempt().ConfigureAwait(false);
+                return await attempt();
             }
             catch (PgClusterException e) when (e.Reason is Reason.StoreUnavailable or Reason.NoQuorum or Reason.AgentUnreachable)
             {
@@ -82,7 +82,7 @@ internal abstract class HostOperation(ClusterFolder folder, IReadOnlyList<string
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
-        var report = await base.RunStepsAsync(observer, cancellationToken).ConfigureAwait(false);
+        var report = await base.RunStepsAsync(observer, cancellationToken);
         return report.Error is null ? report : report with
         {
             Outcome = OperationOutcome.NeedsOperator,
@@ -95,9 +95,8 @@ internal abstract class HostOperation(ClusterFolder folder, IReadOnlyList<string
         // After a failure, the cluster may have no etcd yet.
         if (report.Outcome == OperationOutcome.Succeeded)
         {
-            var cluster = ClusterConnection.Open(folder.ConfigFile);
-            await using var _ = cluster.ConfigureAwait(false);
-            await cluster.RecordAsync(report).ConfigureAwait(false);
+            await using var cluster = ClusterConnection.Open(folder.ConfigFile);
+            await cluster.RecordAsync(report);
         }
     }
 

@@ -32,15 +32,15 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
                 Reason.InvalidArgument, "-Install needs the cluster's CAs; connect with the cluster.toml in the folder that New-PgCluster has created");
         }
 
-        var checks = await CheckAsync(SshTarget.Parse($"{request.Name}={request.Host}"), cancellationToken).ConfigureAwait(false);
+        var checks = await CheckAsync(SshTarget.Parse($"{request.Name}={request.Host}"), cancellationToken);
         return MakePlan(new OperationPlan { Kind = "add-host", Cluster = cluster.Name, Node = request.Name, Checks = checks }, AddSteps);
     }
 
     private async Task<List<PreflightCheck>> CheckAsync(SshTarget target, CancellationToken cancellationToken)
     {
-        var nodes = await cluster.GetNodesAsync(cancellationToken).ConfigureAwait(false);
+        var nodes = await cluster.GetNodesAsync(cancellationToken);
         _members = await Task.WhenAll(nodes.Where(node => node.Name != request.Name)
-            .Select(node => SurveyAsync(Folder.TargetOf(node.Name) ?? new(node.Name, target.User, node.Host), [], cancellationToken))).ConfigureAwait(false);
+            .Select(node => SurveyAsync(Folder.TargetOf(node.Name) ?? new(node.Name, target.User, node.Host), [], cancellationToken)));
         List<PreflightCheck> checks = [.. _members.Select(HostChecks.Access).Where(check => check.Status != CheckStatus.Passed)];
         if (checks.Count == 0)
         {
@@ -55,7 +55,7 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
         _primary = _members.First(member => member.Servers[0].IsPrimary);
         var server = _primary.Servers[0];
         var data = request.DataDirectory.Length > 0 ? request.DataDirectory : server.DataDirectory;
-        _host = await SurveyAsync(target, [data, .. server.SeparateConfigFile is { } file ? [file] : (string[])[]], cancellationToken).ConfigureAwait(false);
+        _host = await SurveyAsync(target, [data, .. server.SeparateConfigFile is { } file ? [file] : (string[])[]], cancellationToken);
         checks.Add(HostChecks.Access(_host));
         if (!ClusterConnection.IsSound(checks))
         {
@@ -72,7 +72,7 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
                 "omit -DataDirectory", Reason.InvalidArgument));
         }
 
-        checks.AddRange(_isMember ? [] : (await cluster.PrepareAsync(Membership, cancellationToken).ConfigureAwait(false)).Plan.Checks);
+        checks.AddRange(_isMember ? [] : (await cluster.PrepareAsync(Membership, cancellationToken)).Plan.Checks);
         return checks;
     }
 
@@ -93,7 +93,7 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
         void Add(string name, string text, string[] nodes, TimeSpan timeout, Func<CancellationToken, Task> action) =>
             Step(name, text, nodes, timeout, async token =>
             {
-                await action(token).ConfigureAwait(false);
+                await action(token);
                 return "";
             });
     }
@@ -107,8 +107,8 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
 
     private async Task JoinAsync(CancellationToken cancellationToken)
     {
-        var operation = await cluster.PrepareAsync(Membership, cancellationToken).ConfigureAwait(false);
-        if (ErrorOf(await operation.RunAsync(null, cancellationToken).ConfigureAwait(false)) is { } error)
+        var operation = await cluster.PrepareAsync(Membership, cancellationToken);
+        if (ErrorOf(await operation.RunAsync(null, cancellationToken)) is { } error)
         {
             throw error;
         }
@@ -117,14 +117,14 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
     private async Task CopyAsync(CancellationToken cancellationToken)
     {
         Folder.AddNode(_node, _host.Target);
-        await CopyFilesAsync(_host, cancellationToken).ConfigureAwait(false);
+        await CopyFilesAsync(_host, cancellationToken);
         var script = HostScripts.CreateDataDirectory(_node.DataDirectory);
         if (_node.ConfigFile is { } file)
         {
-            var packed = await Ssh(_primary.Target).RunAsync(HostScripts.PackFolderOf(file), cancellationToken).ConfigureAwait(false);
+            var packed = await Ssh(_primary.Target).RunAsync(HostScripts.PackFolderOf(file), cancellationToken);
             script += HostScripts.Unpack(packed, file);
         }
 
-        await Ssh(_host.Target).RunAsync(script, cancellationToken).ConfigureAwait(false);
+        await Ssh(_host.Target).RunAsync(script, cancellationToken);
     }
 }

@@ -12,7 +12,7 @@ internal sealed record ClusterPicture(ClusterSummary? Summary, IReadOnlyList<Clu
         var nodes = cluster.GetNodesAsync(cancellationToken);
         var poolers = ClusterConnection.OrNullAsync(cluster.GetPoolersAsync(cancellationToken));
         var election = ClusterConnection.OrNullAsync(cluster.RehearseElectionAsync(cancellationToken));
-        await Task.WhenAll(summary, nodes, poolers, election).ConfigureAwait(false);
+        await Task.WhenAll(summary, nodes, poolers, election);
         return new(summary.Result, nodes.Result, poolers.Result ?? [], election.Result);
     }
 

@@ -24,7 +24,7 @@ internal sealed class ClusterReport
     /// <param name="cluster">Is asked for the topology after a failover that this process ran; null to go without.</param>
     public async Task AddAsync(OperationReport report, ClusterConnection? cluster, CancellationToken cancellationToken)
     {
-        var nodes = report.Plan?.Nodes is not null && cluster?.Name == report.Cluster ? await cluster.GetNodesAsync(cancellationToken).ConfigureAwait(false) : [];
+        var nodes = report.Plan?.Nodes is not null && cluster?.Name == report.Cluster ? await cluster.GetNodesAsync(cancellationToken) : [];
 
         // After another failover the nodes no longer show what this one left.
         var isCurrent = nodes.Any(n => TopologyTree.Writes(n) && n.Name == report.NewPrimary && (report.Timeline == 0 || n.Timeline == report.Timeline));
@@ -39,7 +39,7 @@ internal sealed class ClusterReport
         {
             var checks = cluster.CheckAsync(cancellationToken);
             var picture = ClusterPicture.TakeAsync(cluster, cancellationToken);
-            await Task.WhenAll(checks, picture).ConfigureAwait(false);
+            await Task.WhenAll(checks, picture);
             _clusters.Add(OfChecks(title, checks.Result, Of($"<h2>Topology</h2>{Lines(picture.Result.Draw(cluster.Name))}")));
         }
         catch (PgClusterException e)
@@ -60,7 +60,7 @@ internal sealed class ClusterReport
             throw new PgClusterException(Reason.InvalidArgument, Invariant($"there can be no history of {from:yyyy-MM}: give a month that has begun in UTC, such as {now:yyyy-MM}"));
         }
 
-        var history = await cluster.GetHistoryAsync(cancellationToken).ConfigureAwait(false);
+        var history = await cluster.GetHistoryAsync(cancellationToken);
         var title = Invariant($"{cluster.Name} in {from:MMMM yyyy}");
         var isCut = history.Count >= OperationHistory.Most && history.All(r => r.StartedAt > from);
         _clusters.Add(new(title, new HistoryArticle(history, from, from.AddMonths(1) < now ? from.AddMonths(1) : now).Draw(title, isCut)));

@@ -20,7 +20,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
 
     /// <summary>The picture of this moment as lines of plain text.</summary>
     public async Task<IEnumerable<string>> OnceAsync(CancellationToken cancellationToken) =>
-        (await ClusterPicture.TakeAsync(cluster, cancellationToken).ConfigureAwait(false)).Draw(cluster.Name).Select(line => line.ToString());
+        (await ClusterPicture.TakeAsync(cluster, cancellationToken)).Draw(cluster.Name).Select(line => line.ToString());
 
     /// <summary>Takes over the terminal until q is pressed or it is cancelled. What does not answer is shown, and asked again.</summary>
     public async Task RunAsync(Screen screen, CancellationToken cancellationToken)
@@ -30,12 +30,12 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
         var watching = WatchAsync(stop.Token);
         try
         {
-            await DrawAsync(screen, stop.Token).ConfigureAwait(false);
+            await DrawAsync(screen, stop.Token);
         }
         finally
         {
             screen.Leave();
-            await stop.CancelAsync().ConfigureAwait(false);
+            await stop.CancelAsync();
             await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
@@ -63,7 +63,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
             };
             if (looking is { IsCompleted: true })
             {
-                (picture, looking, seen) = (await looking.ConfigureAwait(false), null, _time.GetTimestamp());
+                (picture, looking, seen) = (await looking, null, _time.GetTimestamp());
             }
             else if (looking is null && (told != _events || _time.GetElapsedTime(seen) >= _interval))
             {
@@ -71,7 +71,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
             }
 
             var age = _time.GetElapsedTime(seen);
-            List<Line> below = pane.Lines is null ? [.. _events] : pane.Lines.IsCompleted ? await pane.Lines.ConfigureAwait(false) : [Line.Of("asking…", Tone.Faint)];
+            List<Line> below = pane.Lines is null ? [.. _events] : pane.Lines.IsCompleted ? await pane.Lines : [Line.Of("asking…", Tone.Faint)];
             screen.Show(
                 [.. picture, new(), Line.Of($"── {pane.Title} ".PadRight(screen.Width, '─'), Tone.Faint), .. below],
                 Line.Of(clock).Note(age > _interval + TimeSpan.FromSeconds(2) ? $"{(int)age.TotalSeconds} s old" : null, Tone.Warn)
@@ -80,7 +80,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
         }
     }
 
-    private async Task<List<Line>> LookAsync(CancellationToken token) => (await ClusterPicture.TakeAsync(cluster, token).ConfigureAwait(false)).Draw(cluster.Name, Trend);
+    private async Task<List<Line>> LookAsync(CancellationToken token) => (await ClusterPicture.TakeAsync(cluster, token)).Draw(cluster.Name, Trend);
 
     private string Trend(ClusterNode node)
     {
@@ -104,7 +104,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
         {
             try
             {
-                await foreach (var one in cluster.WatchAsync(token).ConfigureAwait(false))
+                await foreach (var one in cluster.WatchAsync(token))
                 {
                     isLost = false;
                     var isBad = one is { Kind: ClusterEventKind.LeaderLost or ClusterEventKind.Gap } or { Health: HealthState.Unhealthy } or { Outcome: not (null or OperationOutcome.Succeeded) };
@@ -122,23 +122,23 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
                 isLost = true;
             }
 
-            await Task.Delay(_interval, _time, token).ConfigureAwait(false);
+            await Task.Delay(_interval, _time, token);
         }
 
         void Tell(Line line) => _events = [line, .. _events.Take(MostRows - 1)];
     }
 
-    private async Task<List<Line>> ChecksAsync(CancellationToken token) => [.. Checks(await cluster.CheckAsync(token).ConfigureAwait(false))];
+    private async Task<List<Line>> ChecksAsync(CancellationToken token) => [.. Checks(await cluster.CheckAsync(token))];
 
     private async Task<List<Line>> HistoryAsync(CancellationToken token) =>
     [
-        .. (await cluster.GetHistoryAsync(token).ConfigureAwait(false)).Take(MostRows).Select(r => Line.Of(Invariant($"{r.StartedAt.ToLocalTime():yyyy-MM-dd HH:mm:ss}"), Tone.Faint)
+        .. (await cluster.GetHistoryAsync(token)).Take(MostRows).Select(r => Line.Of(Invariant($"{r.StartedAt.ToLocalTime():yyyy-MM-dd HH:mm:ss}"), Tone.Faint)
             .Note(r.Kind.PadRight(12)).Note(r.Outcome.ToString(), Words.ToneOf(r.Outcome)).Note(Words.Subject(r)).Note(r.Error ?? r.Why, Tone.Faint)),
     ];
 
     private async Task<List<Line>> PlanAsync(CancellationToken token)
     {
-        var plan = (await cluster.PrepareAsync(new FailoverRequest(), token).ConfigureAwait(false)).Plan;
+        var plan = (await cluster.PrepareAsync(new FailoverRequest(), token)).Plan;
         return
         [
             plan.Steps.Count == 0 ? Line.Of("It would be refused.", Tone.Bad) : Line.Of($"{plan.From} → {plan.To}", Tone.Strong).Note("To run it: Invoke-PgFailover, or pgcluster failover"),
@@ -163,7 +163,7 @@ internal sealed partial class LiveView(ClusterConnection cluster, TimeSpan? inte
     {
         try
         {
-            return await asking.ConfigureAwait(false);
+            return await asking;
         }
         catch (PgClusterException e)
         {

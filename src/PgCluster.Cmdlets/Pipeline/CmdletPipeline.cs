@@ -163,7 +163,7 @@ public sealed class CmdletPipeline : IDisposable
             var yes = cmdlet.ShouldProcess(description, warning, caption, out var reason);
             var asksNow = isSevere && !cmdlet.MyInvocation.BoundParameters.ContainsKey("Confirm") && Question.PreferenceOf(cmdlet) == ConfirmImpact.High;
             return (yes && (!asksNow || cmdlet.ShouldContinue(warning, caption)), (reason & ShouldProcessReason.WhatIf) != 0);
-        }).ConfigureAwait(false);
+        });
         return answer ?? throw ErrorTable.Own(
             ErrorTable.NobodyToAsk, $"{description}: there is nobody to ask, as with -NonInteractive. Give -Confirm:$false to go on without a question.");
     }
@@ -259,7 +259,7 @@ public sealed class CmdletPipeline : IDisposable
             return;
         }
 
-        await _slots.WaitAsync(_token).ConfigureAwait(false);
+        await _slots.WaitAsync(_token);
         Enqueue(new Item(
             cmdlet =>
             {

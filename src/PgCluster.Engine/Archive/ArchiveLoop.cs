@@ -53,10 +53,10 @@ internal sealed class ArchiveLoop(NodeContext node)
     {
         while (true)
         {
-            await Task.Delay(node.Time.OnBeat(node.Config.Agent.ProbeInterval), node.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(node.Time.OnBeat(node.Config.Agent.ProbeInterval), node.Time, cancellationToken);
             if (IsManaged)
             {
-                await TryAsync(ReconcileAsync, cancellationToken).ConfigureAwait(false);
+                await TryAsync(ReconcileAsync, cancellationToken);
             }
         }
     }
@@ -69,10 +69,10 @@ internal sealed class ArchiveLoop(NodeContext node)
         // A standby connects to its upstream only after it has replayed its own WAL, and would ask the archive for each segment of that.
         var isReplaying = !isRunning && status.ReplayLsn > _replayed;
         _replayed = status.ReplayLsn;
-        if (!(isLocked && await node.Server.SuspendRestoreCommandAsync(cancellationToken).ConfigureAwait(false)) && !isReplaying)
+        if (!(isLocked && await node.Server.SuspendRestoreCommandAsync(cancellationToken)) && !isReplaying)
         {
             var hold = isLocked ? node.Config.Failover.PauseExpiry : isRunning ? HoldWhenRunning : HoldOtherwise;
-            await node.Server.ResumeRestoreCommandAsync(hold, cancellationToken).ConfigureAwait(false);
+            await node.Server.ResumeRestoreCommandAsync(hold, cancellationToken);
         }
 
         var isPrimary = status.Role == NodeRole.Primary;
@@ -83,7 +83,7 @@ internal sealed class ArchiveLoop(NodeContext node)
 
         if (isPrimary && isRunning && status.Archive is not null)
         {
-            await node.Server.WatchInheritedWalAsync(cancellationToken).ConfigureAwait(false);
+            await node.Server.WatchInheritedWalAsync(cancellationToken);
         }
     }
 
@@ -91,7 +91,7 @@ internal sealed class ArchiveLoop(NodeContext node)
     {
         try
         {
-            await work(cancellationToken).ConfigureAwait(false);
+            await work(cancellationToken);
             _failure = null;
         }
 #pragma warning disable CA1031 // No error may end this loop: restore_command would stay suspended.

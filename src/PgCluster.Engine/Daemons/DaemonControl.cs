@@ -19,12 +19,12 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
     public async Task<ClusterDaemon> StartSuccessorAsync(SeenDaemon sighting, DaemonOrder order, CancellationToken cancellationToken)
     {
         var (daemon, wanted) = (sighting.Daemon, order.Kind == DaemonOrderKind.Upgrade ? DaemonState.Running : DaemonState.Rehearsed);
-        var before = (await observer.ObserveAsync(cancellationToken).ConfigureAwait(false)).Sightings;
-        await peers.Daemons(sighting.Keeper).OrderAsync(daemon, order, cancellationToken).ConfigureAwait(false);
+        var before = (await observer.ObserveAsync(cancellationToken)).Sightings;
+        await peers.Daemons(sighting.Keeper).OrderAsync(daemon, order, cancellationToken);
         var told = time.GetTimestamp();
         while (true)
         {
-            var now = (await observer.ObserveAsync(cancellationToken).ConfigureAwait(false)).Sightings.Select(s => s.Daemon).Where(d => d.Machine == daemon.Machine && d.Name == daemon.Name).ToArray();
+            var now = (await observer.ObserveAsync(cancellationToken)).Sightings.Select(s => s.Daemon).Where(d => d.Machine == daemon.Machine && d.Name == daemon.Name).ToArray();
             var others = now.Where(d => !before.Any(b => b.Daemon.IsSameProcessAs(d))).ToArray();
             if (others.FirstOrDefault(d => d.StartedBy == daemon.Pid && d.State is DaemonState.Running or DaemonState.Failed or DaemonState.Rehearsed) is { } successor)
             {
@@ -44,7 +44,7 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
                 throw new PgClusterException(Reason.PlanStale, $"{daemon.Name} did not do it: {refused}") { Target = daemon.Name };
             }
 
-            await Task.Delay(BetweenLooks, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, time, cancellationToken);
         }
     }
 
@@ -54,7 +54,7 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
         var (connections, silentSince) = (daemon.Connections, (long?)null);
         while (true)
         {
-            var census = await observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
+            var census = await observer.ObserveAsync(cancellationToken);
             if (census.Alive.FirstOrDefault(d => d.IsSameProcessAs(daemon)) is { } still)
             {
                 (connections, silentSince) = (still.Connections, null);
@@ -69,14 +69,14 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
                 return connections;
             }
 
-            await Task.Delay(BetweenLooks, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, time, cancellationToken);
         }
     }
 
     /// <summary>The daemons that anybody tells of, and who did not answer, in words.</summary>
     public async Task<(IReadOnlyList<ClusterDaemon> Daemons, IReadOnlyList<PgClusterException> Silent)> ListAsync(CancellationToken cancellationToken)
     {
-        var census = await observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
+        var census = await observer.ObserveAsync(cancellationToken);
         return ([.. census.Sightings.Select(s => s.Daemon).Where(d => d.State != DaemonState.Rehearsed)], census.Silent);
     }
 
@@ -89,7 +89,7 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
             new(daemon.Cluster, daemon.Name, daemon.Machine, succeeded, daemon.Version, version, time.GetElapsedTime(began).TotalMilliseconds, detail);
         try
         {
-            var successor = await StartSuccessorAsync(await FindAsync(daemon, budget.Token).ConfigureAwait(false), new DaemonOrder(DaemonOrderKind.Rehearse), budget.Token).ConfigureAwait(false);
+            var successor = await StartSuccessorAsync(await FindAsync(daemon, budget.Token), new DaemonOrder(DaemonOrderKind.Rehearse), budget.Token);
             return Result(true, successor.Version, $"it could take over {(successor.Listeners.Count > 0 ? string.Join(", ", successor.Listeners) : "what there is")}");
         }
         catch (PgClusterException e)
@@ -112,9 +112,9 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
         using var budget = new TimeLimit((drain ?? TimeSpan.Zero) + timeout, time, cancellationToken);
         try
         {
-            var sighting = await FindAsync(daemon, budget.Token).ConfigureAwait(false);
-            await peers.Daemons(sighting.Keeper).OrderAsync(sighting.Daemon, drain is null ? new DaemonOrder(DaemonOrderKind.Stop) : new DaemonOrder(DaemonOrderKind.Drain, drain), budget.Token).ConfigureAwait(false);
-            await UntilEndedAsync(sighting.Daemon, budget.Token).ConfigureAwait(false);
+            var sighting = await FindAsync(daemon, budget.Token);
+            await peers.Daemons(sighting.Keeper).OrderAsync(sighting.Daemon, drain is null ? new DaemonOrder(DaemonOrderKind.Stop) : new DaemonOrder(DaemonOrderKind.Drain, drain), budget.Token);
+            await UntilEndedAsync(sighting.Daemon, budget.Token);
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
@@ -123,6 +123,6 @@ internal sealed class DaemonControl(IClusterPeers peers, DaemonObserver observer
     }
 
     private async Task<SeenDaemon> FindAsync(ClusterDaemon daemon, CancellationToken cancellationToken) =>
-        (await observer.ObserveAsync(cancellationToken).ConfigureAwait(false)).AtWork.FirstOrDefault(s => s.Daemon.IsSameProcessAs(daemon))
+        (await observer.ObserveAsync(cancellationToken)).AtWork.FirstOrDefault(s => s.Daemon.IsSameProcessAs(daemon))
         ?? throw new PgClusterException(Reason.PlanStale, string.Create(CultureInfo.InvariantCulture, $"pid {daemon.Pid} on {daemon.Machine} is not running as {daemon.Name} any more")) { Target = daemon.Name };
 }

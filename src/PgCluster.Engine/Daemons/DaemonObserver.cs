@@ -12,7 +12,7 @@ internal sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, 
     /// <summary>Asks all at the same time; who does not answer in time is silent.</summary>
     public async Task<DaemonList> ObserveAsync(CancellationToken cancellationToken)
     {
-        var answers = await Task.WhenAll(_keepers.Select(keeper => AskAsync(keeper, cancellationToken))).ConfigureAwait(false);
+        var answers = await Task.WhenAll(_keepers.Select(keeper => AskAsync(keeper, cancellationToken)));
         return new DaemonList(
             [
                 .. answers.SelectMany(a => a.Daemons.Select(d => new SeenDaemon(d, a.Keeper)))
@@ -27,7 +27,7 @@ internal sealed class DaemonObserver(IClusterPeers peers, ClusterConfig config, 
         using var budget = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
         try
         {
-            return (keeper, await peers.Daemons(keeper).ListAsync(budget.Token).ConfigureAwait(false), null);
+            return (keeper, await peers.Daemons(keeper).ListAsync(budget.Token), null);
         }
         catch (PgClusterException e)
         {

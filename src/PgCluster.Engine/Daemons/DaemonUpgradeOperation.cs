@@ -20,8 +20,8 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
         var view = Observer.ObserveAsync(cancellationToken);
-        var daemons = await Daemons.ObserveAsync(cancellationToken).ConfigureAwait(false);
-        return Decide(await view.ConfigureAwait(false), daemons);
+        var daemons = await Daemons.ObserveAsync(cancellationToken);
+        return Decide(await view, daemons);
     }
 
     public OperationPlan Decide(ClusterView view, DaemonList daemons)
@@ -32,7 +32,7 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
-        var report = await base.RunStepsAsync(observer, cancellationToken).ConfigureAwait(false);
+        var report = await base.RunStepsAsync(observer, cancellationToken);
         return report with { Outcome = OutcomeAfter(report, step => step is { Name: "follow", Succeeded: true }) };
     }
 
@@ -60,28 +60,28 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
 
     private async Task<string> RehearseAsync(string name, CancellationToken cancellationToken)
     {
-        var successor = await Control.StartSuccessorAsync(await FindAsync(name, cancellationToken).ConfigureAwait(false), new DaemonOrder(DaemonOrderKind.Rehearse), cancellationToken).ConfigureAwait(false);
+        var successor = await Control.StartSuccessorAsync(await FindAsync(name, cancellationToken), new DaemonOrder(DaemonOrderKind.Rehearse), cancellationToken);
         return $"{successor.Version} could take over {(successor.Listeners.Count > 0 ? string.Join(", ", successor.Listeners) : "what there is")}";
     }
 
     private async Task<string> ReplaceAsync(string name, CancellationToken cancellationToken)
     {
-        var sighting = await FindAsync(name, cancellationToken).ConfigureAwait(false);
+        var sighting = await FindAsync(name, cancellationToken);
         _old[name] = sighting.Daemon;
-        var successor = await Control.StartSuccessorAsync(sighting, new DaemonOrder(DaemonOrderKind.Upgrade, request.DrainTimeout), cancellationToken).ConfigureAwait(false);
+        var successor = await Control.StartSuccessorAsync(sighting, new DaemonOrder(DaemonOrderKind.Upgrade, request.DrainTimeout), cancellationToken);
         return string.Create(CultureInfo.InvariantCulture, $"pid {successor.Pid} ({successor.Version}) runs in the place of pid {sighting.Daemon.Pid} ({sighting.Daemon.Version}), {successor.TakeoverMs:0} ms after its turn began");
     }
 
     private async Task<string> DrainAsync(string name, CancellationToken cancellationToken)
     {
         var old = _old[name];
-        var left = await Control.UntilEndedAsync(old, cancellationToken).ConfigureAwait(false);
+        var left = await Control.UntilEndedAsync(old, cancellationToken);
         return string.Create(CultureInfo.InvariantCulture, $"pid {old.Pid} has ended; it was last seen with {left} connections");
     }
 
     private async Task<SeenDaemon> FindAsync(string name, CancellationToken cancellationToken)
     {
-        var found = (await Daemons.ObserveAsync(cancellationToken).ConfigureAwait(false)).AtWork.Where(s => s.Daemon.Name == name).ToArray();
+        var found = (await Daemons.ObserveAsync(cancellationToken)).AtWork.Where(s => s.Daemon.Name == name).ToArray();
         return found is [var one] ? one : throw new PgClusterException(
             Reason.PlanStale, found.Length == 0 ? $"no daemon {name} is running now" : $"{found.Length} daemons {name} are running now") { Target = name };
     }

@@ -35,7 +35,7 @@ internal sealed class ElectedPromotion(
         Promotion? promotion = null;
         try
         {
-            promotion = await takeAndPromote(decided).ConfigureAwait(false);
+            promotion = await takeAndPromote(decided);
         }
         finally
         {
@@ -43,7 +43,7 @@ internal sealed class ElectedPromotion(
             if (promotion is null)
             {
                 using var budget = new CancellationTokenSource(GiveUpBudget, time);
-                await pause.EndAsync(null, budget.Token).ConfigureAwait(false);
+                await pause.EndAsync(null, budget.Token);
             }
         }
 
@@ -58,7 +58,7 @@ internal sealed class ElectedPromotion(
         started = time.GetElapsedTime(clock);
         using (var budget = new CancellationTokenSource(config.Failover.ResumeTimeout, time))
         {
-            Step("resume", "", started, await pause.EndAsync(new PoolerTarget(new PrimaryAddress(self.Host, self.Port)), budget.Token).ConfigureAwait(false));
+            Step("resume", "", started, await pause.EndAsync(new PoolerTarget(new PrimaryAddress(self.Host, self.Port)), budget.Token));
         }
 
         return new OperationReport

@@ -37,7 +37,7 @@ internal sealed class ElectionBallot(ClusterState state)
 
     /// <summary>Reads the store.</summary>
     public static async Task<ElectionBallot> ReadAsync(IClusterStore store, ClusterConfig config, CancellationToken cancellationToken) =>
-        new(await ClusterState.ReadAsync(store, config, cancellationToken).ConfigureAwait(false));
+        new(await ClusterState.ReadAsync(store, config, cancellationToken));
 
     /// <summary>For a rehearsal: as if the last leader had been guarded, which a mode without automatic failover leaves out.</summary>
     public ElectionBallot AsGuarded()
@@ -70,10 +70,10 @@ internal sealed class ElectionBallot(ClusterState state)
         var needed = Task.WhenAll(asked
             .Where(a => RecordsAreOutdated || (a.Node.Name == LastLeader?.Node ? LastLeader.MayStillRun : isHealthy(a.Node.Name) != false))
             .Select(a => a.Answer));
-        var first = await Task.WhenAny(needed, EnoughAsync()).ConfigureAwait(false);
+        var first = await Task.WhenAny(needed, EnoughAsync());
         if (first != needed)
         {
-            await Task.WhenAny(needed, Task.Delay(GraceForTheRest, time, cancellationToken)).ConfigureAwait(false);
+            await Task.WhenAny(needed, Task.Delay(GraceForTheRest, time, cancellationToken));
         }
 
         cancellationToken.ThrowIfCancellationRequested();
@@ -92,7 +92,7 @@ internal sealed class ElectionBallot(ClusterState state)
             var left = asked.Select(a => (Task)a.Answer).ToList();
             while (left.Count > 0 && DecideNow() is not { Winner: not null, Vouched: true, Source: null })
             {
-                left.Remove(await Task.WhenAny(left).ConfigureAwait(false));
+                left.Remove(await Task.WhenAny(left));
             }
         }
     }
@@ -121,7 +121,7 @@ internal sealed class ElectionBallot(ClusterState state)
     {
         try
         {
-            return (await ask(node, cancellationToken).WaitAsync(cancellationToken).ConfigureAwait(false), "");
+            return (await ask(node, cancellationToken).WaitAsync(cancellationToken), "");
         }
         catch (PgClusterException e)
         {

@@ -27,10 +27,9 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
     public async IAsyncEnumerable<ClusterEvent> ReadAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
         // Read first, then watch from the next revision: nothing between the two is lost.
-        var everything = await store.ListAsync("", cancellationToken).ConfigureAwait(false);
+        var everything = await store.ListAsync("", cancellationToken);
         _votes.Replace(Health(everything));
-        var watch = await store.WatchAsync("", isPrefix: true, everything.Revision + 1, cancellationToken).ConfigureAwait(false);
-        await using var closing = watch.ConfigureAwait(false);
+        await using var watch = await store.WatchAsync("", isPrefix: true, everything.Revision + 1, cancellationToken);
         foreach (var entry in everything.Entries)
         {
             Crashes?.Take(entry, time.GetUtcNow());
@@ -48,12 +47,12 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
         {
             while (true)
             {
-                await Task.WhenAny(next, tick).ConfigureAwait(false);
+                await Task.WhenAny(next, tick);
                 cancellationToken.ThrowIfCancellationRequested();
                 IReadOnlyList<ClusterEvent> happened = [];
                 if (next.IsCompleted)
                 {
-                    if (!await next.ConfigureAwait(false))
+                    if (!await next)
                     {
                         yield break;
                     }
@@ -87,7 +86,7 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
                     yield return one;
                 }
 
-                if (stale && await TryListAsync(cancellationToken).ConfigureAwait(false) is { } again)
+                if (stale && await TryListAsync(cancellationToken) is { } again)
                 {
                     stale = false;
                     _votes.Replace(Health(again));
@@ -108,9 +107,9 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
         }
         finally
         {
-            await stop.CancelAsync().ConfigureAwait(false);
+            await stop.CancelAsync();
             await ((Task)next).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await changes.DisposeAsync().ConfigureAwait(false);
+            await changes.DisposeAsync();
         }
     }
 
@@ -125,7 +124,7 @@ internal sealed class ClusterWatch(IClusterStore store, ClusterConfig config, Ti
     {
         try
         {
-            return await store.ListAsync("", cancellationToken).ConfigureAwait(false);
+            return await store.ListAsync("", cancellationToken);
         }
         catch (PgClusterException)
         {

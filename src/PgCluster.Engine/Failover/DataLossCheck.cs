@@ -35,15 +35,15 @@ internal sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Cl
         }
 
         // A primary that has stopped for this operation makes it a planned one.
-        var leader = await store.GetLeaderAsync(cancellationToken).ConfigureAwait(false);
+        var leader = await store.GetLeaderAsync(cancellationToken);
         if (leader?.YieldsTo == operation.Id || leader?.Node == target)
         {
             return;
         }
 
-        var last = await store.GetLastLeaderAsync(cancellationToken).ConfigureAwait(false);
-        var server = (await self.GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres;
-        if (await FindRiskAsync(server, last?.Node, cancellationToken).ConfigureAwait(false) is { } risk)
+        var last = await store.GetLastLeaderAsync(cancellationToken);
+        var server = (await self.GetStatusAsync(cancellationToken)).Postgres;
+        if (await FindRiskAsync(server, last?.Node, cancellationToken) is { } risk)
         {
             throw new PgClusterException(Reason.NotPermitted, $"{MayNot(names)} ({risk}): {Remedy}") { Target = target };
         }
@@ -52,10 +52,10 @@ internal sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Cl
     /// <summary>Asks the other standbys. Why commits of <paramref name="old"/> may be lost; null when the target has them all.</summary>
     internal async Task<string?> FindRiskAsync(PostgresStatus server, string? old, CancellationToken cancellationToken)
     {
-        var policy = await store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false);
-        var last = await store.GetLastLeaderAsync(cancellationToken).ConfigureAwait(false);
+        var policy = await store.GetSynchronousAsync(cancellationToken);
+        var last = await store.GetLastLeaderAsync(cancellationToken);
         using var budget = new TimeLimit(config.Failover.HealthCheckTimeout / 2, time, cancellationToken);
-        var others = await Task.WhenAll(config.Nodes.Where(n => n.Name != target).Select(n => AskAsync(n.Name))).ConfigureAwait(false);
+        var others = await Task.WhenAll(config.Nodes.Where(n => n.Name != target).Select(n => AskAsync(n.Name)));
         cancellationToken.ThrowIfCancellationRequested();
         return QuorumOf(policy, last, old, [(target, server), .. others]).Judge(target).Risk;
 
@@ -63,7 +63,7 @@ internal sealed class DataLossCheck(IClusterStore store, IClusterPeers peers, Cl
         {
             try
             {
-                return (name, (await peers.Node(name).GetStatusAsync(budget.Token).ConfigureAwait(false)).Postgres);
+                return (name, (await peers.Node(name).GetStatusAsync(budget.Token)).Postgres);
             }
             catch (Exception e) when (e is PgClusterException or OperationCanceledException)
             {

@@ -23,7 +23,7 @@ internal static class DecisionLog
     {
         while (true)
         {
-            var entry = await store.GetAsync(StoreKeys.Operation, cancellationToken).ConfigureAwait(false);
+            var entry = await store.GetAsync(StoreKeys.Operation, cancellationToken);
             if (OperationDecision.FromJson(entry?.Value) is not { } current || current.Id != id)
             {
                 throw new PgClusterException(Reason.PlanStale, $"operation {id} is no longer the cluster's current one");
@@ -38,13 +38,13 @@ internal static class DecisionLog
             var commit = await store.CommitAsync(
                 [new StoreCondition.ModRevisionIs(StoreKeys.Operation, entry!.ModRevision), .. conditions],
                 [new StoreOperation.Put(StoreKeys.Operation, decided.ToJson())],
-                cancellationToken).ConfigureAwait(false);
+                cancellationToken);
             if (commit.Succeeded)
             {
                 return decided;
             }
 
-            var now = await store.GetAsync(StoreKeys.Operation, cancellationToken).ConfigureAwait(false);
+            var now = await store.GetAsync(StoreKeys.Operation, cancellationToken);
             if (now?.ModRevision == entry.ModRevision)
             {
                 throw new PgClusterException(Reason.LockLost, $"operation {id} may not be decided by this caller any more: the lock is not its own");

@@ -57,7 +57,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
             : new NativeFailover(cluster, request) { Certificate = certificate };
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
-        Decide(await Observer.ObserveForFailoverAsync(request, cancellationToken).ConfigureAwait(false));
+        Decide(await Observer.ObserveForFailoverAsync(request, cancellationToken));
 
     public OperationPlan Decide(ClusterView view)
     {
@@ -72,8 +72,8 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     protected void RecheckStep(StepAction recheckNodes) =>
         Step("recheck", "look once more whether the cluster is as this plan found it", null, Options.HealthCheckTimeout, Guarded(async ct =>
         {
-            await RecheckAsync(ct).ConfigureAwait(false);
-            return await recheckNodes(ct).ConfigureAwait(false);
+            await RecheckAsync(ct);
+            return await recheckNodes(ct);
         }));
 
     protected void PauseStep() =>
@@ -91,7 +91,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     {
         using var deadline = new CancellationTokenSource(Timeout.InfiniteTimeSpan, Time);
         (_deadline, Primary) = (deadline, Plan.From);
-        var report = await base.RunStepsAsync(observer, cancellationToken).ConfigureAwait(false);
+        var report = await base.RunStepsAsync(observer, cancellationToken);
         return report with { NewPrimary = Primary, Timeline = Promotion?.Timeline ?? 0, SwitchLsn = Shutdown?.CheckpointLsn.ToString() };
     }
 
@@ -102,7 +102,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         try
         {
             linked.Token.ThrowIfCancellationRequested();
-            return await step(linked.Token).ConfigureAwait(false);
+            return await step(linked.Token);
         }
         catch (OperationCanceledException e) when (_deadline.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
@@ -123,35 +123,35 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     /// <summary>Waits until the store names that node, and every pooler of the plan leads to it: whoever is the primary when a move is undone.</summary>
     protected async Task<string> LeadToAsync(NodeConfig node, CancellationToken cancellationToken)
     {
-        await ConfirmPublishedAsync(node, cancellationToken).ConfigureAwait(false);
+        await ConfirmPublishedAsync(node, cancellationToken);
         return _toLead.Length > 0
-            ? await RepointAsync(_toLead, node, cancellationToken).ConfigureAwait(false)
+            ? await RepointAsync(_toLead, node, cancellationToken)
             : $"the store names {node.Name}";
     }
 
     /// <summary>Refuses a plan that was made before the primary was published anew, or before the clients were led elsewhere or back.</summary>
     private async Task RecheckAsync(CancellationToken cancellationToken)
     {
-        var published = await Store.GetAsync(Keys.Primary, cancellationToken).ConfigureAwait(false);
+        var published = await Store.GetAsync(Keys.Primary, cancellationToken);
         if ((published?.ModRevision ?? 0) != Plan.Revision)
         {
             throw new PgClusterException(Reason.PlanStale, $"the primary was published anew (now {published?.Value ?? "nobody"}) after the plan was made");
         }
 
         // The plan pauses and re-points poolers exactly when they lead to this cluster.
-        var redirect = await Store.GetRedirectAsync(cancellationToken).ConfigureAwait(false);
+        var redirect = await Store.GetRedirectAsync(cancellationToken);
         if ((redirect is { LeadsAway: true }) != Plan.Checks.Any(c => c.Name == FailoverChecks.ClientsElsewhere))
         {
             throw new PgClusterException(Reason.PlanStale, $"the clients were led to {redirect?.ToString() ?? "the primary"} after the plan was made");
         }
 
-        _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken).ConfigureAwait(false);
+        _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken);
 
         // The clients of a forced failover have lost their primary already.
         if (redirect is not { LeadsAway: true } && !Plan.Forced)
         {
             using var soon = new TimeLimit(Options.HealthCheckTimeout / 4, Time, cancellationToken);
-            await Task.WhenAll(_poolers.PreparePauseAsync(_toPause, soon.Token), _poolers.RefuseUnplannedAsync(_toPause, Options, Time, cancellationToken)).ConfigureAwait(false);
+            await Task.WhenAll(_poolers.PreparePauseAsync(_toPause, soon.Token), _poolers.RefuseUnplannedAsync(_toPause, Options, Time, cancellationToken));
         }
     }
 
@@ -163,14 +163,14 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         var terminate = request.BlockerPolicy == BlockerPolicy.Terminate && !Plan.Forced ? TerminateBlockersAsync(over.Token, cancellationToken) : Task.FromResult(0);
         try
         {
-            await Poolers.PauseAsync(poolers, Plan.Id, Actor, Options, cancellationToken).ConfigureAwait(false);
+            await Poolers.PauseAsync(poolers, Plan.Id, Actor, Options, cancellationToken);
         }
         finally
         {
-            await over.CancelAsync().ConfigureAwait(false);
+            await over.CancelAsync();
         }
 
-        var terminated = await terminate.ConfigureAwait(false);
+        var terminated = await terminate;
         return string.Create(CultureInfo.InvariantCulture, $"{poolers.Length} poolers, each for {Options.PauseExpiry.TotalSeconds:0.###} s at most{(terminated > 0 ? $"; {terminated} sessions terminated" : "")}");
     }
 
@@ -183,8 +183,8 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         IReadOnlyList<PauseBlocker> blockers;
         try
         {
-            await Task.Delay(Options.PauseTimeout / 2, Time, paused).ConfigureAwait(false);
-            blockers = await agent.GetOpenTransactionsAsync(Options.PauseTimeout / 2, paused).ConfigureAwait(false);
+            await Task.Delay(Options.PauseTimeout / 2, Time, paused);
+            blockers = await agent.GetOpenTransactionsAsync(Options.PauseTimeout / 2, paused);
         }
         catch (OperationCanceledException)
         {
@@ -196,11 +196,11 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
             return 0;
         }
 
-        return blockers.Count == 0 ? 0 : await agent.TerminateSessionsAsync(Token, [.. blockers.Select(b => b.Pid)], cancellationToken).ConfigureAwait(false);
+        return blockers.Count == 0 ? 0 : await agent.TerminateSessionsAsync(Token, [.. blockers.Select(b => b.Pid)], cancellationToken);
     }
 
     private async Task<string> ResumeAsync(string[] poolers, CancellationToken cancellationToken) =>
-        SincePaused(await Poolers.ResumeAsync(poolers, Plan.Id, cancellationToken).ConfigureAwait(false));
+        SincePaused(await Poolers.ResumeAsync(poolers, Plan.Id, cancellationToken));
 
     /// <summary>Waits until each pooler leads to the target, and resumes it then, none before: its clients would meet a primary that is gone. Nobody waits for one that is late.</summary>
     private async Task<string> LeadAsync(string[] poolers, bool isLast, CancellationToken cancellationToken)
@@ -213,13 +213,13 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
             var isLed = false;
             try
             {
-                if (!await Poolers.Keeper(name).ConfirmTargetAsync(target, cancellationToken).ConfigureAwait(false))
+                if (!await Poolers.Keeper(name).ConfirmTargetAsync(target, cancellationToken))
                 {
                     unseen.Add(name);
                 }
 
                 isLed = true;
-                _resumed[name] = await Poolers.ResumeAsync(name, Plan.Id, cancellationToken).ConfigureAwait(false);
+                _resumed[name] = await Poolers.ResumeAsync(name, Plan.Id, cancellationToken);
             }
             catch (PgClusterException e) when (isLed)
             {
@@ -237,17 +237,17 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
             catch (OperationCanceledException e) when (cancellationToken.IsCancellationRequested)
             {
                 var waited = Time.GetElapsedTime(began).TotalSeconds;
-                var why = await WhyLateAsync(name).ConfigureAwait(false);
+                var why = await WhyLateAsync(name);
                 throw new PgClusterException(Reason.StepTimeout, string.Create(CultureInfo.InvariantCulture, $"the pooler does not lead to {Target.Name} after {waited:0.#} s: {why}"), e);
             }
-        }).ConfigureAwait(false);
+        });
         return Describe(poolers.Length, Target, [.. unseen.Order(StringComparer.Ordinal)]);
     }
 
     /// <summary>Goes on with the poolers that were late. One that never leads to the target resumes by its expiry.</summary>
     private async Task<string> ServeAsync(string[] poolers, CancellationToken cancellationToken)
     {
-        await LeadAsync(poolers, isLast: true, cancellationToken).ConfigureAwait(false);
+        await LeadAsync(poolers, isLast: true, cancellationToken);
         return SincePaused(PoolerGroup.Describe(poolers.Length, [.. poolers.Where(name => !_resumed[name])]));
     }
 
@@ -259,7 +259,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         using var budget = new CancellationTokenSource(Config.Etcd.Timeout, Time);
         try
         {
-            var report = ProxyReport.FromJson((await Store.GetAsync(StoreKeys.Proxies + pooler, budget.Token).ConfigureAwait(false))?.Value ?? "");
+            var report = ProxyReport.FromJson((await Store.GetAsync(StoreKeys.Proxies + pooler, budget.Token))?.Value ?? "");
             return report is null ? "it has no proxy" : report.Mistake ?? report.Error ?? "see the log of its proxy";
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
@@ -270,7 +270,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 
     private async Task<string> RepointAsync(string[] poolers, NodeConfig node, CancellationToken cancellationToken)
     {
-        var unseen = await Poolers.ConfirmTargetAsync(poolers, new PoolerTarget(new PrimaryAddress(node.Host, node.Port)), cancellationToken).ConfigureAwait(false);
+        var unseen = await Poolers.ConfirmTargetAsync(poolers, new PoolerTarget(new PrimaryAddress(node.Host, node.Port)), cancellationToken);
         return Describe(poolers.Length, node, unseen);
     }
 
@@ -285,13 +285,13 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         var expected = new PrimaryAddress(node.Host, node.Port).ToString();
         while (true)
         {
-            var entry = await Store.GetAsync(Keys.Primary, cancellationToken).ConfigureAwait(false);
+            var entry = await Store.GetAsync(Keys.Primary, cancellationToken);
             if (entry?.Value == expected)
             {
                 return string.Create(CultureInfo.InvariantCulture, $"{expected} at revision {entry.ModRevision}");
             }
 
-            await Task.Delay(TimeSpan.FromMilliseconds(20), Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(20), Time, cancellationToken);
         }
     }
 }

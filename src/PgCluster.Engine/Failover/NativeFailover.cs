@@ -59,12 +59,12 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
 
     protected override async Task<string> LockAsync(CancellationToken cancellationToken)
     {
-        var held = await base.LockAsync(cancellationToken).ConfigureAwait(false);
+        var held = await base.LockAsync(cancellationToken);
         var decision = new OperationDecision(Plan.Id, DecisionState.Running, Plan.From, Target.Name) { Fences = _fences ? true : null };
         var announced = await Store.CommitAsync(
             [new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision)],
             [new StoreOperation.Put(StoreKeys.Operation, decision.ToJson())],
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
         return announced.Succeeded ? held : throw new PgClusterException(Reason.LockLost, "the lock was gone before the operation could be announced");
     }
 
@@ -76,12 +76,12 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
             // A decision left at Running would let a forgotten agent wait for its expiry.
             if (WasLocked && Promotion is null)
             {
-                await AbandonAsync(cancellationToken).ConfigureAwait(false);
+                await AbandonAsync(cancellationToken);
             }
         }
         finally
         {
-            released = await base.UnlockAsync(cancellationToken).ConfigureAwait(false);
+            released = await base.UnlockAsync(cancellationToken);
         }
 
         return released;
@@ -107,14 +107,14 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     /// <summary>The leader's agent reads the announced operation. It keeps a server that has begun to serve again, and this step then fails.</summary>
     private async Task<string> UntilFencedAsync(CancellationToken cancellationToken)
     {
-        while (await Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false) is { } leader)
+        while (await Store.GetLeaderAsync(cancellationToken) is { } leader)
         {
             if (leader.Node != From)
             {
                 throw new PgClusterException(Reason.PlanStale, $"{leader.Node} has become the leader meanwhile") { Target = leader.Node };
             }
 
-            await Task.Delay(BetweenLeaseChecks, Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLeaseChecks, Time, cancellationToken);
         }
 
         return $"{From} has released the leader lease";
@@ -123,12 +123,12 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     private async Task<string> RecheckNodesAsync(CancellationToken cancellationToken)
     {
         var target = Peers.Node(Target.Name).GetStatusAsync(cancellationToken);
-        if (!Plan.Forced && await ServerOfAsync(From, cancellationToken).ConfigureAwait(false) is not { Role: NodeRole.Primary, State: NodeState.Running } and var primary)
+        if (!Plan.Forced && await ServerOfAsync(From, cancellationToken) is not { Role: NodeRole.Primary, State: NodeState.Running } and var primary)
         {
             throw new PgClusterException(Reason.PlanStale, $"{From} is {primary.Role} and {primary.State} now") { Target = From };
         }
 
-        var server = (await target.ConfigureAwait(false)).Postgres;
+        var server = (await target).Postgres;
         var ready = server.State == NodeState.Running || (Plan.Forced && server.State == NodeState.NotStreaming);
         if (server.Role != NodeRole.Standby || !ready)
         {
@@ -137,7 +137,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
 
         // The old primary may have been back since the plan was made, and have acknowledged commits that only another standby has.
         if (Plan.Forced && !Request.AllowDataLoss
-            && await new DataLossCheck(Store, Peers, Config, Time, Target.Name).FindRiskAsync(server, Plan.From, cancellationToken).ConfigureAwait(false) is { } risk)
+            && await new DataLossCheck(Store, Peers, Config, Time, Target.Name).FindRiskAsync(server, Plan.From, cancellationToken) is { } risk)
         {
             throw new PgClusterException(Reason.PlanStale, $"acknowledged commits may be lost now: {risk}") { Target = Target.Name };
         }
@@ -147,7 +147,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
 
     private async Task<string> StopAsync(CancellationToken cancellationToken)
     {
-        Shutdown = await Peers.Node(From).StopPrimaryAsync(Token, Target.Name, PauseLeft, cancellationToken).ConfigureAwait(false);
+        Shutdown = await Peers.Node(From).StopPrimaryAsync(Token, Target.Name, PauseLeft, cancellationToken);
         return Shutdown.Clean
             ? string.Create(CultureInfo.InvariantCulture, $"shutdown checkpoint at {Shutdown.CheckpointLsn}, timeline {Shutdown.Timeline}")
             : throw new PgClusterException(Reason.PostgresUnavailable, $"{Plan.From} did not shut down cleanly") { Target = Plan.From };
@@ -155,13 +155,13 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
 
     private async Task<string> RestartAsync(CancellationToken cancellationToken)
     {
-        await Peers.Node(From).RestartPrimaryAsync(Token, cancellationToken).ConfigureAwait(false);
+        await Peers.Node(From).RestartPrimaryAsync(Token, cancellationToken);
         return $"{Plan.From} is the primary again";
     }
 
     private async Task<string> ProveAsync(CancellationToken cancellationToken)
     {
-        var replayed = await Peers.Node(Target.Name).WaitForReplayAsync(Shutdown!.CheckpointLsn, cancellationToken).ConfigureAwait(false);
+        var replayed = await Peers.Node(Target.Name).WaitForReplayAsync(Shutdown!.CheckpointLsn, cancellationToken);
         return $"{Target.Name} has replayed {replayed}, past {Shutdown.CheckpointLsn}";
     }
 
@@ -169,13 +169,13 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     {
         try
         {
-            return Promoted(await Peers.Node(Target.Name).PromoteAsync(Token, cancellationToken).ConfigureAwait(false));
+            return Promoted(await Peers.Node(Target.Name).PromoteAsync(Token, cancellationToken));
         }
         catch (Exception e) when (e is not PgClusterException { Reason: Reason.PlanStale or Reason.LockLost })
         {
             // Whether the agent decided before it went silent is not known. Deciding for the old primary settles it either way.
             using var budget = new CancellationTokenSource(Options.LockTimeout, Time);
-            if (await AbandonAsync(budget.Token).ConfigureAwait(false))
+            if (await AbandonAsync(budget.Token))
             {
                 throw new PgClusterException(Reason.PlanStale, $"{Target.Name} was not promoted, and the operation was abandoned: {e.Message}", e) { Target = Target.Name };
             }
@@ -193,7 +193,7 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
     /// <summary>Decides for the old primary. False when the target was decided for already.</summary>
     private async Task<bool> AbandonAsync(CancellationToken cancellationToken)
     {
-        var decision = await DecisionLog.DecideAsync(Store, Plan.Id, DecisionState.Abandoned, 0, [], cancellationToken).ConfigureAwait(false);
+        var decision = await DecisionLog.DecideAsync(Store, Plan.Id, DecisionState.Abandoned, 0, [], cancellationToken);
         Primary = decision.State == DecisionState.Promoted ? Plan.To : Plan.From;
         return decision.State != DecisionState.Promoted;
     }
@@ -204,11 +204,11 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         using var budget = new TimeLimit(Options.FollowTimeout / 6, Time, cancellationToken);
         try
         {
-            return await FollowAsync(nodes, Target.Name, budget.Token).ConfigureAwait(false);
+            return await FollowAsync(nodes, Target.Name, budget.Token);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
-            return $"left as it was: {e.Message}; {await FollowAsync(nodes, From, cancellationToken).ConfigureAwait(false)}";
+            return $"left as it was: {e.Message}; {await FollowAsync(nodes, From, cancellationToken)}";
         }
     }
 
@@ -220,19 +220,19 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         {
             try
             {
-                await Peers.Node(name).FollowAsync(Token, upstream, cancellationToken).ConfigureAwait(false);
+                await Peers.Node(name).FollowAsync(Token, upstream, cancellationToken);
             }
             catch (PgClusterException e) when (e.Reason == Reason.AgentUnreachable)
             {
                 // Whoever took a node out of service may have switched it off since the plan was made.
-                if (!(await NodeSuspensions.ReadAsync(Store, cancellationToken).ConfigureAwait(false)).TryGetValue(name, out var suspension))
+                if (!(await NodeSuspensions.ReadAsync(Store, cancellationToken)).TryGetValue(name, out var suspension))
                 {
                     throw;
                 }
 
                 left[name] = $"; {name}, {suspension}, does not answer";
             }
-        }).ConfigureAwait(false);
+        });
         return $"{(left.Count == nodes.Length ? "none" : string.Join(", ", nodes.Except(left.Keys)))} stream from {upstreamName}{string.Concat(left.Values)}";
     }
 }

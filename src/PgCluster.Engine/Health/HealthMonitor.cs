@@ -69,11 +69,11 @@ internal sealed class HealthMonitor(
                 hasLooked = !(hasLooked && IsCalm);
                 if (hasLooked)
                 {
-                    await LookAsync(cancellationToken).ConfigureAwait(false);
+                    await LookAsync(cancellationToken);
                 }
 
-                await TryWriteAsync(cancellationToken).ConfigureAwait(false);
-                await Task.Delay(time.OnBeat(config.Health.Interval), time, cancellationToken).ConfigureAwait(false);
+                await TryWriteAsync(cancellationToken);
+                await Task.Delay(time.OnBeat(config.Health.Interval), time, cancellationToken);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -81,13 +81,13 @@ internal sealed class HealthMonitor(
         }
         finally
         {
-            await _lease.EndAsync(followed.IsCancellationRequested).ConfigureAwait(false);
+            await _lease.EndAsync(followed.IsCancellationRequested);
         }
     }
 
     private async Task LookAsync(CancellationToken cancellationToken)
     {
-        foreach (var probe in await _prober.ProbeAllAsync(cancellationToken).ConfigureAwait(false))
+        foreach (var probe in await _prober.ProbeAllAsync(cancellationToken))
         {
             var node = _nodes[probe.Node];
             var before = node.State;
@@ -107,7 +107,7 @@ internal sealed class HealthMonitor(
         using var budget = new TimeLimit(config.Etcd.Timeout, time, cancellationToken);
         try
         {
-            await WriteAsync(budget.Token).ConfigureAwait(false);
+            await WriteAsync(budget.Token);
             Interlocked.Exchange(ref _writtenAt, time.GetTimestamp());
             _written = true;
             _firstRound.TrySetResult();
@@ -125,11 +125,11 @@ internal sealed class HealthMonitor(
 
     private async Task WriteAsync(CancellationToken cancellationToken)
     {
-        var lease = await _lease.GetAsync(cancellationToken).ConfigureAwait(false);
+        var lease = await _lease.GetAsync(cancellationToken);
 
         // The ages are taken last: whatever came before has made them older.
         var report = new HealthReport(observer, time.GetUtcNow(), [.. _nodes.Values.Select(n => n.Vote()).OfType<HealthVote>()]);
-        await store.PutAsync(StoreKeys.Health + observer, report.ToJson(), lease, cancellationToken).ConfigureAwait(false);
+        await store.PutAsync(StoreKeys.Health + observer, report.ToJson(), lease, cancellationToken);
     }
 }
 

@@ -16,21 +16,20 @@ internal sealed class HealthReader(IClusterStore store, ClusterConfig config, Ti
     public async Task<IReadOnlyList<ObserverView>> ReadAsync(CancellationToken cancellationToken)
     {
         var ledger = new VoteLedger(time);
-        var range = await store.ListAsync(StoreKeys.Health, cancellationToken).ConfigureAwait(false);
+        var range = await store.ListAsync(StoreKeys.Health, cancellationToken);
         ledger.Replace(range);
         using var patience = new TimeLimit(2 * (config.Health.Interval + config.Health.ProbeTimeout), time, cancellationToken);
-        var watch = await store.WatchAsync(StoreKeys.Health, isPrefix: true, range.Revision + 1, cancellationToken).ConfigureAwait(false);
-        await using (watch.ConfigureAwait(false))
+        await using (var watch = await store.WatchAsync(StoreKeys.Health, isPrefix: true, range.Revision + 1, cancellationToken))
         {
             try
             {
                 if (!ledger.AllWritten)
                 {
-                    await foreach (var change in watch.ReadAllAsync(patience.Token).ConfigureAwait(false))
+                    await foreach (var change in watch.ReadAllAsync(patience.Token))
                     {
                         if (!ledger.Apply(change))
                         {
-                            ledger.Replace(await store.ListAsync(StoreKeys.Health, cancellationToken).ConfigureAwait(false));
+                            ledger.Replace(await store.ListAsync(StoreKeys.Health, cancellationToken));
                         }
 
                         if (ledger.AllWritten)

@@ -28,7 +28,7 @@ internal sealed class HealthWatch(ClusterConfig config, IClusterStore store, Tim
         var heard = 0L;
         try
         {
-            await key.RunAsync(ApplyAsync, cancellationToken).ConfigureAwait(false);
+            await key.RunAsync(ApplyAsync, cancellationToken);
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
@@ -41,7 +41,7 @@ internal sealed class HealthWatch(ClusterConfig config, IClusterStore store, Tim
             heard = time.GetTimestamp();
             if (change is StoreEvent.Current || late || !_ledger.Apply(change))
             {
-                _ledger.Replace((change as StoreEvent.Current ?? await key.ReadAsync(cancellationToken).ConfigureAwait(false)).Range);
+                _ledger.Replace((change as StoreEvent.Current ?? await key.ReadAsync(cancellationToken)).Range);
             }
         }
     }

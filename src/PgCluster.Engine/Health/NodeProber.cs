@@ -17,7 +17,7 @@ internal sealed class NodeProber(IClusterPeers peers, ClusterConfig config, Time
     public async Task<IReadOnlyList<NodeProbe>> ProbeAsync(IEnumerable<NodeConfig> nodes, CancellationToken cancellationToken)
     {
         using var spent = new TimeLimit(budget, time, cancellationToken);
-        var probes = await Task.WhenAll(nodes.Select(n => ProbeOneAsync(n, spent.Token))).ConfigureAwait(false);
+        var probes = await Task.WhenAll(nodes.Select(n => ProbeOneAsync(n, spent.Token)));
         cancellationToken.ThrowIfCancellationRequested();
         return probes;
     }
@@ -27,9 +27,9 @@ internal sealed class NodeProber(IClusterPeers peers, ClusterConfig config, Time
         var started = time.GetTimestamp();
         var agent = AskAgentAsync(node, cancellationToken);
         var postgres = AskPostgresAsync(node, cancellationToken);
-        await Task.WhenAll(agent, postgres).ConfigureAwait(false);
-        var (report, error, isPgcm) = await agent.ConfigureAwait(false);
-        var answers = await postgres.ConfigureAwait(false);
+        await Task.WhenAll(agent, postgres);
+        var (report, error, isPgcm) = await agent;
+        var answers = await postgres;
         var probe = new NodeProbe(node.Name, started, time.GetElapsedTime(started), report, answers, "") { IsPgcm = isPgcm };
         return probe with { Detail = Describe(node, probe, error) };
     }
@@ -38,7 +38,7 @@ internal sealed class NodeProber(IClusterPeers peers, ClusterConfig config, Time
     {
         try
         {
-            return (await peers.Node(node.Name).GetStatusAsync(cancellationToken).WaitAsync(cancellationToken).ConfigureAwait(false), "", false);
+            return (await peers.Node(node.Name).GetStatusAsync(cancellationToken).WaitAsync(cancellationToken), "", false);
         }
         catch (PgClusterException e)
         {
@@ -54,7 +54,7 @@ internal sealed class NodeProber(IClusterPeers peers, ClusterConfig config, Time
     {
         try
         {
-            return await peers.PostgresAnswersAsync(node.Host, node.Port, cancellationToken).WaitAsync(cancellationToken).ConfigureAwait(false);
+            return await peers.PostgresAnswersAsync(node.Host, node.Port, cancellationToken).WaitAsync(cancellationToken);
         }
         catch (OperationCanceledException)
         {

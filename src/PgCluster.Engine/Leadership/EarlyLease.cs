@@ -10,22 +10,22 @@ internal sealed class EarlyLease(Task<IStoreLease> granted) : IAsyncDisposable
     /// <summary>The lease, which is the caller's from now on; null when it was not granted, or has been lost since.</summary>
     public async Task<IStoreLease?> ClaimAsync()
     {
-        var lease = await FindAsync().ConfigureAwait(false);
+        var lease = await FindAsync();
         _isClaimed = lease is { Lost.IsCancellationRequested: false };
         return _isClaimed ? lease : null;
     }
 
     public async ValueTask DisposeAsync()
     {
-        if (!_isClaimed && await FindAsync().ConfigureAwait(false) is { } lease)
+        if (!_isClaimed && await FindAsync() is { } lease)
         {
-            await lease.DisposeAsync().ConfigureAwait(false);
+            await lease.DisposeAsync();
         }
     }
 
     private async Task<IStoreLease?> FindAsync()
     {
         await ((Task)granted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return granted.IsCompletedSuccessfully ? await granted.ConfigureAwait(false) : null;
+        return granted.IsCompletedSuccessfully ? await granted : null;
     }
 }

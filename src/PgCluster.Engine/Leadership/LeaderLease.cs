@@ -69,12 +69,12 @@ internal sealed partial class LeaderLease(
     {
         if (Interlocked.Exchange(ref _hold, null) is { } before)
         {
-            await before.EndAsync().ConfigureAwait(false);
-            await before.Lease.AbandonAsync().ConfigureAwait(false);
+            await before.EndAsync();
+            await before.Lease.AbandonAsync();
         }
 
-        await guard.EnsureAsync(cancellationToken).ConfigureAwait(false);
-        var lease = (early is null ? null : await early.ClaimAsync().ConfigureAwait(false)) ?? await store.GrantLeaseAsync(timing.TimeToLive, cancellationToken).ConfigureAwait(false);
+        await guard.EnsureAsync(cancellationToken);
+        var lease = (early is null ? null : await early.ClaimAsync()) ?? await store.GrantLeaseAsync(timing.TimeToLive, cancellationToken);
         var hold = new Hold(lease, new LeaderRecord(_node, begins.Timeline, Guid.CreateVersion7(time.GetUtcNow()).ToString("n")), begins, !Enforced);
 
         // Before the key: from the moment it stands there the server may be told to accept writes. A deadline that is set already belongs to a term before,
@@ -95,7 +95,7 @@ internal sealed partial class LeaderLease(
                     new StoreOperation.Put(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold)),
                     .. operations,
                 ],
-                cancellationToken).ConfigureAwait(false);
+                cancellationToken);
             if (commit.Succeeded)
             {
                 if (hold.IsGuarded)
@@ -119,11 +119,11 @@ internal sealed partial class LeaderLease(
         {
             // Whether the key was written is not known, and the server may be running as a primary: were the key taken away now, another node could lead at once.
             // It ends by itself, after the guard's deadline.
-            await lease.AbandonAsync().ConfigureAwait(false);
+            await lease.AbandonAsync();
             throw;
         }
 
-        await lease.DisposeAsync().ConfigureAwait(false);
+        await lease.DisposeAsync();
         if (!wasArmed)
         {
             guard.Disarm();
@@ -149,7 +149,7 @@ internal sealed partial class LeaderLease(
         var commit = await store.CommitAsync(
             [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
             [new StoreOperation.Put(StoreKeys.Leader, record.ToJson(), hold.Lease)],
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
         if (commit.Succeeded)
         {
             hold.Record = record;
@@ -179,7 +179,7 @@ internal sealed partial class LeaderLease(
         var commit = await store.CommitAsync(
             [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
             [new StoreOperation.Put(StoreKeys.LastLeader, hold.Said.ToJson()), .. operations],
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
 
         // Only when the others know that the end of the lease proves nothing any more; and not beside the keeper, which would set the deadline again.
         lock (hold.Arming)
@@ -205,19 +205,19 @@ internal sealed partial class LeaderLease(
     {
         if (Interlocked.Exchange(ref _hold, null) is { } hold)
         {
-            await hold.EndAsync().ConfigureAwait(false);
+            await hold.EndAsync();
             try
             {
                 // In one step: who sees the key gone finds the reason.
                 await store.CommitAsync(
                     [new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt)],
                     [new StoreOperation.Delete(StoreKeys.Leader), new StoreOperation.Put(StoreKeys.LastLeader, (hold.Said with { Left = why }).ToJson())],
-                    cancellationToken).ConfigureAwait(false);
+                    cancellationToken);
                 LogReleased(_node, why);
             }
             finally
             {
-                await hold.Lease.DisposeAsync().ConfigureAwait(false);
+                await hold.Lease.DisposeAsync();
             }
         }
 
@@ -249,7 +249,7 @@ internal sealed partial class LeaderLease(
                 began = time.GetTimestamp();
             }
 
-            await Task.Delay(timing.HeartbeatInterval / 10, time).ConfigureAwait(false);
+            await Task.Delay(timing.HeartbeatInterval / 10, time);
         }
     }
 
@@ -258,8 +258,8 @@ internal sealed partial class LeaderLease(
     {
         if (Interlocked.Exchange(ref _hold, null) is { } hold)
         {
-            await hold.EndAsync().ConfigureAwait(false);
-            await hold.Lease.AbandonAsync().ConfigureAwait(false);
+            await hold.EndAsync();
+            await hold.Lease.AbandonAsync();
         }
     }
 
@@ -303,7 +303,7 @@ internal sealed partial class LeaderLease(
                         LogUnguarded(_node, obstacle.Message);
                     }
 
-                    await hold.CancelAsync().ConfigureAwait(false);
+                    await hold.CancelAsync();
                     if (hold.IsGuarded)
                     {
                         OnLost?.Invoke(hold.Record.Term, obstacle is null ? "its lease could not be renewed" : $"it has no guard: {obstacle.Message}");
@@ -362,7 +362,7 @@ internal sealed partial class LeaderLease(
         try
         {
             var commit = await store.CommitAsync(
-                [new StoreCondition.ValueIs(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold))], [new StoreOperation.Put(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold))], hold.Token).ConfigureAwait(false);
+                [new StoreCondition.ValueIs(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold))], [new StoreOperation.Put(StoreKeys.LeaderHeartbeat, HeartbeatOf(hold))], hold.Token);
             hold.IsStoreFull = false;
             if (commit.Succeeded)
             {
@@ -386,7 +386,7 @@ internal sealed partial class LeaderLease(
         using var end = new TimeLimit(budget, time, hold.Token);
         try
         {
-            if (await AskOthers!(hold.Record, hold.IsStoreFull, end.Token).ConfigureAwait(false))
+            if (await AskOthers!(hold.Record, hold.IsStoreFull, end.Token))
             {
                 hold.VouchedAt = askedAt;
                 LogVouched(_node, time.GetElapsedTime(hold.Lease.RenewedAt).TotalSeconds);
@@ -491,7 +491,7 @@ internal sealed partial class LeaderLease(
 
         public async Task EndAsync()
         {
-            await _ended.CancelAsync().ConfigureAwait(false);
+            await _ended.CancelAsync();
             await Keeper.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

@@ -25,9 +25,9 @@ internal static class GuardWait
         var budget = config.Leader.Ttl + BeyondTheLease;
         var began = time.GetTimestamp();
         var saidAt = 0L;
-        while (await store.GetLeaderAsync(cancellationToken).ConfigureAwait(false) is { } leader)
+        while (await store.GetLeaderAsync(cancellationToken) is { } leader)
         {
-            var entry = await store.GetAsync(StoreKeys.LastLeader, cancellationToken).ConfigureAwait(false);
+            var entry = await store.GetAsync(StoreKeys.LastLeader, cancellationToken);
             var isOff = LastLeader.FromJson(entry?.Value) is { Unguarded: true } last && last.Term == leader.Term;
 
             // A leader takes its guard off after it has said so: what it says next proves that it has.
@@ -37,7 +37,7 @@ internal static class GuardWait
             }
 
             saidAt = !isOff ? 0 : saidAt == 0 ? entry!.ModRevision : saidAt;
-            if (await store.GetAsync(StoreKeys.Suspended, cancellationToken).ConfigureAwait(false) is null)
+            if (await store.GetAsync(StoreKeys.Suspended, cancellationToken) is null)
             {
                 if (time.GetUtcNow() >= suspension.Until)
                 {
@@ -58,7 +58,7 @@ internal static class GuardWait
                         $"{suspension.Cluster} is suspended, but {leader.Node}, which leads, has not taken its guard off in {budget.TotalSeconds:0.###} s: do not stop its agent yet, that would end its PostgreSQL")) { Target = leader.Node };
             }
 
-            await Task.Delay(BetweenLooks, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, time, cancellationToken);
         }
     }
 }

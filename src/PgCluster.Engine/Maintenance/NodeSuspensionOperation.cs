@@ -25,9 +25,9 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
         NodeSuspensions.Verify(request);
-        var view = await Observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
+        var view = await Observer.ObserveAsync(cancellationToken);
         return Decide((request.Drain || request.HandsOver) && view.Primary?.Name == request.Node
-            ? await Observer.InspectForFailoverAsync(view, NodeSuspensionChecks.FailoverOf(request), cancellationToken).ConfigureAwait(false)
+            ? await Observer.InspectForFailoverAsync(view, NodeSuspensionChecks.FailoverOf(request), cancellationToken)
             : view);
     }
 
@@ -73,7 +73,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
         using var limit = new TimeLimit(request.Limit ?? Timeout.InfiniteTimeSpan, Time, cancellationToken);
-        var report = await base.RunStepsAsync(observer, limit.Token).ConfigureAwait(false);
+        var report = await base.RunStepsAsync(observer, limit.Token);
         if (report.Error is not null && limit.IsOver && !cancellationToken.IsCancellationRequested)
         {
             report = report with
@@ -90,7 +90,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     private async Task<string> SuspendAsync(CancellationToken cancellationToken)
     {
         // Once more, under the lock: another node may have been taken out of service, or lost, since the plan was made.
-        var view = await Observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
+        var view = await Observer.ObserveAsync(cancellationToken);
         var now = NodeSuspensionChecks.Assess(view, request, Config, Token.LockKey);
         if (now.Refusal is { } refusal)
         {
@@ -102,7 +102,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             throw new PgClusterException(Reason.PlanStale, $"{now.From ?? "nobody"} is the primary now, the plan was made when it was {Plan.From ?? "nobody"}") { Target = request.Node };
         }
 
-        _before = (await NodeSuspensions.ReadAsync(Store, cancellationToken).ConfigureAwait(false)).GetValueOrDefault(request.Node);
+        _before = (await NodeSuspensions.ReadAsync(Store, cancellationToken)).GetValueOrDefault(request.Node);
         var since = Time.GetUtcNow();
         var suspension = new NodeSuspension
         {
@@ -114,7 +114,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
             Until = since + request.Length,
             HandsOver = request.HandsOver,
         };
-        await NodeSuspensions.PutAsync(Store, suspension, request.Length, cancellationToken).ConfigureAwait(false);
+        await NodeSuspensions.PutAsync(Store, suspension, request.Length, cancellationToken);
         Details = suspension;
         return suspension.ToString();
     }
@@ -123,19 +123,19 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     {
         if (_before is { } before && (before.Until is null || before.Until > Time.GetUtcNow() + TimeSpan.FromSeconds(1)))
         {
-            await NodeSuspensions.PutAsync(Store, before, before.Until - Time.GetUtcNow(), cancellationToken).ConfigureAwait(false);
+            await NodeSuspensions.PutAsync(Store, before, before.Until - Time.GetUtcNow(), cancellationToken);
             return $"as before: {before}";
         }
 
-        await NodeSuspensions.DeleteAsync(Store, request.Node, cancellationToken).ConfigureAwait(false);
+        await NodeSuspensions.DeleteAsync(Store, request.Node, cancellationToken);
         return "in service again";
     }
 
     private async Task<string> FailOverAsync(CancellationToken cancellationToken)
     {
         var failover = FailoverOperation.For(Cluster, NodeSuspensionChecks.FailoverOf(request, Token.LockKey));
-        await failover.PlanAsync(cancellationToken).ConfigureAwait(false);
-        var report = await failover.RunAsync(null, cancellationToken).ConfigureAwait(false);
+        await failover.PlanAsync(cancellationToken);
+        var report = await failover.RunAsync(null, cancellationToken);
         if (report.NewPrimary != request.Node)
         {
             _moved = report;
@@ -150,9 +150,9 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     private async Task<string> StandByAsync(CancellationToken cancellationToken)
     {
         var primary = _moved?.NewPrimary ?? Plan.From ?? throw new PgClusterException(Reason.NoPrimary, "no node runs as the primary");
-        await Peers.AnyAsync(Config, primary, agent => agent.SetStandbyAsync(Token, request.Node, cancellationToken)).ConfigureAwait(false);
+        await Peers.AnyAsync(Config, primary, agent => agent.SetStandbyAsync(Token, request.Node, cancellationToken));
         await PacemakerWait.UntilAsync(
-            Observer, Config.Pacemaker, Time, p => p.Of(request.Node) is { InStandby: true, SyncState: SyncState.None }, $"standby of {request.Node}", cancellationToken).ConfigureAwait(false);
+            Observer, Config.Pacemaker, Time, p => p.Of(request.Node) is { InStandby: true, SyncState: SyncState.None }, $"standby of {request.Node}", cancellationToken);
         return $"Pacemaker runs nothing on {request.Node}";
     }
 
@@ -161,13 +161,13 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     {
         while (true)
         {
-            await RefuseInServiceAsync("another node had its role", cancellationToken).ConfigureAwait(false);
-            if (await Store.GetRolesAsync(cancellationToken).ConfigureAwait(false) is { } record && record.Of(request.Node) == MemberRole.Spare)
+            await RefuseInServiceAsync("another node had its role", cancellationToken);
+            if (await Store.GetRolesAsync(cancellationToken) is { } record && record.Of(request.Node) == MemberRole.Spare)
             {
                 return $"voters are {Those(record, MemberRole.Voter)}, non-voting standbys {Those(record, MemberRole.StandBy)}";
             }
 
-            await Task.Delay(BetweenLooks, Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, Time, cancellationToken);
         }
 
         static string Those(RoleRecord record, MemberRole role) =>
@@ -177,7 +177,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     /// <summary>The leader gives a node that is in service again a role, and puts it back on its list: there would be nothing to wait for.</summary>
     private async Task RefuseInServiceAsync(string before, CancellationToken cancellationToken)
     {
-        if (!(await NodeSuspensions.ReadAsync(Store, cancellationToken).ConfigureAwait(false)).ContainsKey(request.Node))
+        if (!(await NodeSuspensions.ReadAsync(Store, cancellationToken)).ContainsKey(request.Node))
         {
             throw new PgClusterException(
                 Reason.PlanStale, string.Create(CultureInfo.InvariantCulture, $"{request.Node} is in service again, before {before}: {WhyOver()}")) { Target = request.Node };
@@ -192,8 +192,8 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     {
         while (true)
         {
-            await RefuseInServiceAsync("commits had stopped waiting for it", cancellationToken).ConfigureAwait(false);
-            var policy = await Store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false);
+            await RefuseInServiceAsync("commits had stopped waiting for it", cancellationToken);
+            var policy = await Store.GetSynchronousAsync(cancellationToken);
             if (policy is null || !policy.InForce.Any(Names))
             {
                 return policy is null or { Count: 0 }
@@ -201,19 +201,19 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
                     : string.Create(CultureInfo.InvariantCulture, $"commits wait for {policy.Count} of {string.Join(", ", policy.Standbys)}");
             }
 
-            if (policy.Count == 0 && !await IsAnotherStandbyThereAsync(policy.Primary, cancellationToken).ConfigureAwait(false))
+            if (policy.Count == 0 && !await IsAnotherStandbyThereAsync(policy.Primary, cancellationToken))
             {
                 return $"commits wait for nobody; beside {policy.Primary} nobody is left who could be elected";
             }
 
-            await Task.Delay(BetweenLooks, Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, Time, cancellationToken);
         }
 
         bool Names(SynchronousPolicyRecord policy) => policy.Primary != request.Node && policy.Standbys.Contains(request.Node, StringComparer.OrdinalIgnoreCase);
     }
 
     private async Task<bool> IsAnotherStandbyThereAsync(string primary, CancellationToken cancellationToken) =>
-        (await Observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false)).Any(n => n.Name != primary && n.Name != request.Node && n.Node is { Role: NodeRole.Standby, State: NodeState.Running });
+        (await Observer.ObserveNodesAsync(cancellationToken)).Any(n => n.Name != primary && n.Name != request.Node && n.Node is { Role: NodeRole.Standby, State: NodeState.Running });
 
     private string WhyOver() => request.Length is { } length && Time.GetUtcNow() >= Details!.Until
         ? string.Create(CultureInfo.InvariantCulture, $"its suspension was for {length.TotalSeconds:0.###} s only; ask for longer")
@@ -224,7 +224,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
         var began = Time.GetTimestamp();
         while (true)
         {
-            var sessions = await SessionsAsync(cancellationToken).ConfigureAwait(false);
+            var sessions = await SessionsAsync(cancellationToken);
             if (sessions is { Count: 0 })
             {
                 Details = Details! with { Sessions = [] };
@@ -239,7 +239,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
                     : string.Create(CultureInfo.InvariantCulture, $"{sessions.Count} sessions are left: {string.Join("; ", sessions.Take(5).Select(Describe))}{(sessions.Count > 5 ? "; …" : "")}");
             }
 
-            await Task.Delay(BetweenLooks, Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, Time, cancellationToken);
         }
     }
 
@@ -247,7 +247,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     {
         try
         {
-            return await Peers.Node(request.Node).GetSessionsAsync(cancellationToken).ConfigureAwait(false);
+            return await Peers.Node(request.Node).GetSessionsAsync(cancellationToken);
         }
         catch (PgClusterException e) when (e.Reason == Reason.PostgresUnavailable)
         {

@@ -16,7 +16,7 @@ internal static class NodeSuspensions
 
     /// <summary>Every node out of service, by name.</summary>
     public static async Task<IReadOnlyDictionary<string, NodeSuspension>> ReadAsync(IClusterStore store, CancellationToken cancellationToken) =>
-        From((await store.ListAsync(StoreKeys.SuspendedNodes, cancellationToken).ConfigureAwait(false)).Entries);
+        From((await store.ListAsync(StoreKeys.SuspendedNodes, cancellationToken)).Entries);
 
     internal static Dictionary<string, NodeSuspension> From(IEnumerable<StoreEntry> entries) =>
         entries.Select(e => FromJson(e.Value)).OfType<NodeSuspension>().DistinctBy(s => s.Name).ToDictionary(s => s.Name, StringComparer.Ordinal);
@@ -27,22 +27,22 @@ internal static class NodeSuspensions
         var key = StoreKeys.SuspendedNodes + suspension.Name;
         if (length is not { } time)
         {
-            await store.PutAsync(key, ToJson(suspension), null, cancellationToken).ConfigureAwait(false);
+            await store.PutAsync(key, ToJson(suspension), null, cancellationToken);
             return;
         }
 
-        var lease = await store.GrantLeaseAsync(time, cancellationToken).ConfigureAwait(false);
+        var lease = await store.GrantLeaseAsync(time, cancellationToken);
         try
         {
-            await store.PutAsync(key, ToJson(suspension), lease, cancellationToken).ConfigureAwait(false);
+            await store.PutAsync(key, ToJson(suspension), lease, cancellationToken);
         }
         catch
         {
-            await lease.DisposeAsync().ConfigureAwait(false);
+            await lease.DisposeAsync();
             throw;
         }
 
-        await lease.AbandonAsync().ConfigureAwait(false);
+        await lease.AbandonAsync();
     }
 
     /// <summary>Removes a suspension and leaves no trace in the history; false when there was none.</summary>
@@ -54,8 +54,8 @@ internal static class NodeSuspensions
     public static async Task<NodeSuspension?> ResumeAsync(ClusterScope cluster, string node, string actor, CancellationToken cancellationToken)
     {
         var (store, _, config, time) = cluster;
-        var suspension = (await ReadAsync(store, cancellationToken).ConfigureAwait(false)).GetValueOrDefault(node);
-        if (suspension is null || !await DeleteAsync(store, node, cancellationToken).ConfigureAwait(false))
+        var suspension = (await ReadAsync(store, cancellationToken)).GetValueOrDefault(node);
+        if (suspension is null || !await DeleteAsync(store, node, cancellationToken))
         {
             _ = config.Node(node);
             return null;
@@ -76,7 +76,7 @@ internal static class NodeSuspensions
                 StartedAt = now,
                 Steps = [],
             },
-            config.Failover.UndoTimeout, time).ConfigureAwait(false);
+            config.Failover.UndoTimeout, time);
         return suspension;
     }
 

@@ -18,7 +18,7 @@ internal static class Suspension
 
     /// <summary>The suspension that holds now; null when none does.</summary>
     public static async Task<ClusterSuspension?> ReadAsync(IClusterStore store, CancellationToken cancellationToken) =>
-        FromJson((await store.GetAsync(StoreKeys.Suspended, cancellationToken).ConfigureAwait(false))?.Value);
+        FromJson((await store.GetAsync(StoreKeys.Suspended, cancellationToken))?.Value);
 
     /// <summary>Refuses to change or end what somebody else has asked for: they may be at work, and rely on it.</summary>
     /// <param name="standing">The suspension that holds; null when none does.</param>
@@ -53,28 +53,28 @@ internal static class Suspension
 
         var now = time.GetUtcNow();
         var suspension = new ClusterSuspension { Cluster = config.Name, Owner = owner, Why = why, Since = now, Until = now + length };
-        var lease = await store.GrantLeaseAsync(length, cancellationToken).ConfigureAwait(false);
+        var lease = await store.GrantLeaseAsync(length, cancellationToken);
         try
         {
             StoreEntry? standing;
             do
             {
-                standing = await store.GetAsync(StoreKeys.Suspended, cancellationToken).ConfigureAwait(false);
+                standing = await store.GetAsync(StoreKeys.Suspended, cancellationToken);
                 RefuseOthers(FromJson(standing?.Value), owner, force);
             }
             while (!(await store.CommitAsync(
                 [StoreCondition.Unchanged(StoreKeys.Suspended, standing)],
                 [new StoreOperation.Put(StoreKeys.Suspended, ToJson(suspension), lease)],
-                cancellationToken).ConfigureAwait(false)).Succeeded);
+                cancellationToken)).Succeeded);
         }
         catch
         {
-            await lease.DisposeAsync().ConfigureAwait(false);
+            await lease.DisposeAsync();
             throw;
         }
 
-        await lease.AbandonAsync().ConfigureAwait(false);
-        await RecordAsync(store, config, "suspend", owner, $"for {length:c}: {why}", time).ConfigureAwait(false);
+        await lease.AbandonAsync();
+        await RecordAsync(store, config, "suspend", owner, $"for {length:c}: {why}", time);
         return suspension;
     }
 
@@ -83,14 +83,14 @@ internal static class Suspension
     public static async Task<ClusterSuspension?> EndAsync(
         IClusterStore store, ClusterConfig config, string actor, bool force, TimeProvider time, CancellationToken cancellationToken)
     {
-        while (await store.GetAsync(StoreKeys.Suspended, cancellationToken).ConfigureAwait(false) is { } entry && FromJson(entry.Value) is { } suspension)
+        while (await store.GetAsync(StoreKeys.Suspended, cancellationToken) is { } entry && FromJson(entry.Value) is { } suspension)
         {
             RefuseOthers(suspension, actor, force);
             var ended = await store.CommitAsync(
-                [new StoreCondition.ModRevisionIs(StoreKeys.Suspended, entry.ModRevision)], [new StoreOperation.Delete(StoreKeys.Suspended)], cancellationToken).ConfigureAwait(false);
+                [new StoreCondition.ModRevisionIs(StoreKeys.Suspended, entry.ModRevision)], [new StoreOperation.Delete(StoreKeys.Suspended)], cancellationToken);
             if (ended.Succeeded)
             {
-                await RecordAsync(store, config, "resume", actor, $"ended what {suspension.Owner} had asked for: {suspension.Why}", time).ConfigureAwait(false);
+                await RecordAsync(store, config, "resume", actor, $"ended what {suspension.Owner} had asked for: {suspension.Why}", time);
                 return suspension;
             }
         }
@@ -141,5 +141,5 @@ internal static class SuspensionEnd
 
         // As it was read: somebody may have asked for longer since.
         && (await store.CommitAsync(
-            [new StoreCondition.ModRevisionIs(entry.Key, entry.ModRevision)], [new StoreOperation.Delete(entry.Key)], cancellationToken).ConfigureAwait(false)).Succeeded;
+            [new StoreCondition.ModRevisionIs(entry.Key, entry.ModRevision)], [new StoreOperation.Delete(entry.Key)], cancellationToken)).Succeeded;
 }

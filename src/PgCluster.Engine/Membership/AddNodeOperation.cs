@@ -45,7 +45,7 @@ internal sealed class AddNodeOperation(ClusterScope cluster, ClusterConfig file,
                     && reports.Any(r => r.Postgres is { State: NodeState.Running, Role: NodeRole.Primary } primary && primary.Standbys.Any(s => s.Name == request.Name && s.State == "streaming"));
                 return streams ? null : own.Postgres.Evidence;
             },
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
         return $"{request.Name} streams";
     }
 }

@@ -49,7 +49,7 @@ internal sealed record Members(IReadOnlyDictionary<string, MemberRecord> Records
 
     /// <summary>Reads them.</summary>
     public static async Task<Members> ReadAsync(IClusterStore store, CancellationToken cancellationToken) =>
-        From((await store.ListAsync(StoreKeys.Members, cancellationToken).ConfigureAwait(false)).Entries);
+        From((await store.ListAsync(StoreKeys.Members, cancellationToken)).Entries);
 
     /// <summary>Of these entries the ones that can be read.</summary>
     public static Members From(IReadOnlyList<StoreEntry> entries) => new(

@@ -31,7 +31,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     private TimeSpan ToNotice => Config.Agent.StateTtl + (10 * Config.Agent.ProbeInterval);
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
-        Decide(await LookAsync(cancellationToken).ConfigureAwait(false));
+        Decide(await LookAsync(cancellationToken));
 
     public OperationPlan Decide(InitializeFacts facts) => request.New
         ? MakePlan(NewClusterChecks.Assess(facts, request), AddStepsToMake)
@@ -76,9 +76,9 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     {
         var health = Store.GetHealthAsync(cancellationToken);
         var nodes = Task.WhenAll(Config.Nodes.Select(n => SurveyAsync(n, cancellationToken)));
-        await Task.WhenAll(health, nodes).ConfigureAwait(false);
-        var facts = new InitializeFacts { Config = Config, Store = await health.ConfigureAwait(false), Nodes = await nodes.ConfigureAwait(false) };
-        return facts.Store.HasQuorum && await ClusterState.ReadAsync(Store, Config, cancellationToken).ConfigureAwait(false) is var state
+        await Task.WhenAll(health, nodes);
+        var facts = new InitializeFacts { Config = Config, Store = await health, Nodes = await nodes };
+        return facts.Store.HasQuorum && await ClusterState.ReadAsync(Store, Config, cancellationToken) is var state
             ? facts with { Identity = state.Cluster, Leader = state.Leader, LastLeader = state.LastLeader, Suspended = state.IsSuspended }
             : facts;
     }
@@ -90,7 +90,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         UpstreamAddress[] others = [.. Config.Nodes.Where(n => n.Name != node.Name).Select(n => new UpstreamAddress(n.Name, n.Host, n.Port))];
         try
         {
-            return new SurveyedNode(node, await Peers.Node(node.Name).SurveyAsync(others, budget.Token).ConfigureAwait(false), "");
+            return new SurveyedNode(node, await Peers.Node(node.Name).SurveyAsync(others, budget.Token), "");
         }
         catch (PgClusterException e)
         {
@@ -104,7 +104,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
 
     private async Task<string> RecheckAsync(CancellationToken cancellationToken)
     {
-        var facts = await LookAsync(cancellationToken).ConfigureAwait(false);
+        var facts = await LookAsync(cancellationToken);
         var now = new InitializeOperation(Cluster, request).Decide(facts);
         if (now.Steps.Count == 0 || now.To != Plan.To || !(request.New || AdoptedSlots.Find(facts).SequenceEqual(_formerSlots))
             || !now.Steps.Select(s => (s.Name, s.Node)).SequenceEqual(Plan.Steps.Select(s => (s.Name, s.Node))))
@@ -124,22 +124,22 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
 
     private async Task<string> NameAsync(string[] names, CancellationToken cancellationToken)
     {
-        await AtOnce.EachAsync(names, name => Peers.Node(name).AdoptAsync(Token, _system!, AddressOf(Primary.Name), cancellationToken)).ConfigureAwait(false);
+        await AtOnce.EachAsync(names, name => Peers.Node(name).AdoptAsync(Token, _system!, AddressOf(Primary.Name), cancellationToken));
         return $"{string.Join(", ", names)} stream under their nodes' names";
     }
 
     private async Task<string> MakeAsync(CancellationToken cancellationToken)
     {
-        _system = await Peers.Node(Primary.Name).MakeServerAsync(Token, request.Locale, request.Encoding, cancellationToken).ConfigureAwait(false);
+        _system = await Peers.Node(Primary.Name).MakeServerAsync(Token, request.Locale, request.Encoding, cancellationToken);
         return $"database system {_system}";
     }
 
     private async Task<string> DiscardAsync(CancellationToken cancellationToken) =>
-        await Peers.Node(Primary.Name).DiscardServerAsync(Token, cancellationToken).ConfigureAwait(false) ? "removed" : "nothing was there";
+        await Peers.Node(Primary.Name).DiscardServerAsync(Token, cancellationToken) ? "removed" : "nothing was there";
 
     private async Task<string> BeginAsync(CancellationToken cancellationToken)
     {
-        await Peers.Node(Primary.Name).BeginServerAsync(Token, cancellationToken).ConfigureAwait(false);
+        await Peers.Node(Primary.Name).BeginServerAsync(Token, cancellationToken);
         return $"{Primary.DataDirectory} is database system {_system}";
     }
 
@@ -157,7 +157,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
                 new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision),
             ],
             [new StoreOperation.Put(StoreKeys.Cluster, identity.ToJson())],
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
         return commit.Succeeded
             ? $"{Config.Name} is database system {_system}"
             : throw new PgClusterException(Reason.PlanStale, "somebody else has initialised the cluster meanwhile, or the lock is lost");
@@ -166,10 +166,10 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
     private async Task<string> LeadAsync(CancellationToken cancellationToken)
     {
         var wanted = new PrimaryAddress(Primary.Host, Primary.Port).ToString();
-        while ((await Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false))?.Node != Primary.Name
-            || (await Store.GetAsync(Keys.Primary, cancellationToken).ConfigureAwait(false))?.Value != wanted)
+        while ((await Store.GetLeaderAsync(cancellationToken))?.Node != Primary.Name
+            || (await Store.GetAsync(Keys.Primary, cancellationToken))?.Value != wanted)
         {
-            await Task.Delay(Poll, Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Poll, Time, cancellationToken);
         }
 
         return $"{Primary.Name} leads, and {wanted} is published";
@@ -181,7 +181,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         var began = Time.GetTimestamp();
         foreach (var node in All.Where(n => _startedAt[n] is not null))
         {
-            while ((await ServerOfAsync(node, cancellationToken).ConfigureAwait(false)).Slots
+            while ((await ServerOfAsync(node, cancellationToken)).Slots
                 .FirstOrDefault(s => !s.Logical && _formerSlots.Any(former => former.Name == s.Name)) is { } left)
             {
                 if (Time.GetElapsedTime(began) > 0.9 * (ToNotice + Options.FollowTimeout))
@@ -195,7 +195,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
                     };
                 }
 
-                await Task.Delay(Poll, Time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(Poll, Time, cancellationToken);
             }
         }
 
@@ -209,10 +209,10 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         var began = Time.GetTimestamp();
         while (true)
         {
-            var primary = await Peers.Node(Primary.Name).GetStatusAsync(cancellationToken).ConfigureAwait(false);
+            var primary = await Peers.Node(Primary.Name).GetStatusAsync(cancellationToken);
             var streaming = primary.Postgres.Standbys.Where(s => s.State == "streaming").Select(s => s.Name).ToHashSet();
             var missing = standbys.Where(n => !streaming.Contains(n)).ToArray();
-            var changing = missing.Length > 0 ? [] : await ChangingSlotsAsync(standbys, primary.Postgres, cancellationToken).ConfigureAwait(false);
+            var changing = missing.Length > 0 ? [] : await ChangingSlotsAsync(standbys, primary.Postgres, cancellationToken);
             if (missing.Length + changing.Count == 0)
             {
                 break;
@@ -230,7 +230,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
                 };
             }
 
-            await Task.Delay(Poll, Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Poll, Time, cancellationToken);
         }
 
         if (request.New)
@@ -238,7 +238,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
             return $"{string.Join(", ", standbys)} stream";
         }
 
-        var restarted = (await LookAsync(cancellationToken).ConfigureAwait(false)).Nodes
+        var restarted = (await LookAsync(cancellationToken)).Nodes
             .Where(n => _startedAt[n.Name] is { } before && n.Survey is { } survey && survey.StartedAt != before).Select(n => n.Name).ToArray();
         return restarted.Length == 0
             ? $"{string.Join(", ", standbys)} stream; no server was restarted"
@@ -252,7 +252,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         foreach (var name in standbys.Where(_ => Config.Rejoin.Slots))
         {
             if (!primary.Slots.Any(s => s is { Active: true, Logical: false } && s.Name == SlotName.Of(name))
-                && !SlotRule.HasForeignSlot(await ServerOfAsync(name, cancellationToken).ConfigureAwait(false)))
+                && !SlotRule.HasForeignSlot(await ServerOfAsync(name, cancellationToken)))
             {
                 changing.Add(name);
             }

@@ -15,7 +15,7 @@ internal static class MemberWatch
         {
             try
             {
-                if (!membership.IsCurrent(await Members.ReadAsync(store, cancellationToken).ConfigureAwait(false)))
+                if (!membership.IsCurrent(await Members.ReadAsync(store, cancellationToken)))
                 {
                     return;
                 }
@@ -25,7 +25,7 @@ internal static class MemberWatch
                 // Whoever needs the store says so; the nodes stay what they are meanwhile.
             }
 
-            await Task.Delay(interval, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(interval, time, cancellationToken);
         }
     }
 }

@@ -34,7 +34,7 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
     private TimeSpan ToNotice => Config.Agent.StateTtl + (10 * Config.Agent.ProbeInterval) + ClusterMembership.LongestDrain;
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
-        Decide(await LookAsync(cancellationToken).ConfigureAwait(false));
+        Decide(await LookAsync(cancellationToken));
 
     public abstract OperationPlan Decide(MembershipFacts facts);
 
@@ -46,8 +46,8 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
 
     protected override async Task<string> LockAsync(CancellationToken cancellationToken)
     {
-        var held = await base.LockAsync(cancellationToken).ConfigureAwait(false);
-        return (await Members.ReadAsync(Store, cancellationToken).ConfigureAwait(false)).Revision == Plan.Revision
+        var held = await base.LockAsync(cancellationToken);
+        return (await Members.ReadAsync(Store, cancellationToken)).Revision == Plan.Revision
             ? held
             : throw new PgClusterException(Reason.PlanStale, "the cluster's nodes have changed since the plan was made") { Target = name };
     }
@@ -57,18 +57,18 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
     {
         try
         {
-            await LockAsync(cancellationToken).ConfigureAwait(false);
-            return await WriteAsync(result, change, cancellationToken).ConfigureAwait(false);
+            await LockAsync(cancellationToken);
+            return await WriteAsync(result, change, cancellationToken);
         }
         finally
         {
-            await UnlockAsync(CancellationToken.None).ConfigureAwait(false);
+            await UnlockAsync(CancellationToken.None);
         }
     };
 
     protected async Task<string> WriteAsync(string result, Func<MemberRecord, MemberRecord> change, CancellationToken cancellationToken)
     {
-        var entry = await Store.GetAsync(_key, cancellationToken).ConfigureAwait(false);
+        var entry = await Store.GetAsync(_key, cancellationToken);
         var record = change(MemberRecord.FromJson(entry?.Value) ?? new MemberRecord());
         _before = _written == 0 ? entry : _before;
         var commit = await Store.CommitAsync(
@@ -79,17 +79,17 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
             record.Removed
                 ? [new StoreOperation.Put(_key, record.ToJson()), new StoreOperation.Delete(StoreKeys.SuspendedNodes + name)]
                 : [new StoreOperation.Put(_key, record.ToJson())],
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
         _written = commit.Succeeded ? commit.Revision : throw new PgClusterException(Reason.LockLost, "the cluster's lock is not this caller's any more") { Target = name };
         return $"{result} since revision {_written}";
     }
 
     protected async Task<string> UnwaitedAsync(CancellationToken cancellationToken)
     {
-        while (await Store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false) is { } policy
+        while (await Store.GetSynchronousAsync(cancellationToken) is { } policy
             && policy.InForce.Any(p => p.Standbys.Contains(name, StringComparer.OrdinalIgnoreCase)))
         {
-            await Task.Delay(Poll, Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Poll, Time, cancellationToken);
         }
 
         return $"no commit waits for {name}";
@@ -107,12 +107,12 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
         {
             try
             {
-                return await TryTakeBackAsync(cancellationToken).ConfigureAwait(false);
+                return await TryTakeBackAsync(cancellationToken);
             }
             catch (PgClusterException e) when (IsSilence(e))
             {
                 // Whether it was written is not known: looked at again, as long as there is time for undoing.
-                await Task.Delay(Poll, Time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(Poll, Time, cancellationToken);
             }
         }
     }
@@ -121,21 +121,21 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
     protected async Task UntilAsync(TimeSpan budget, Func<IReadOnlyList<NodeReport>, string?> missing, CancellationToken cancellationToken)
     {
         var began = Time.GetTimestamp();
-        while (await WhatIsMissingAsync().ConfigureAwait(false) is { } what)
+        while (await WhatIsMissingAsync() is { } what)
         {
             if (Time.GetElapsedTime(began) > 0.9 * budget)
             {
                 throw new PgClusterException(Reason.StepTimeout, string.Create(CultureInfo.InvariantCulture, $"not within {0.9 * budget.TotalSeconds:0.#} s: {what}")) { Target = name };
             }
 
-            await Task.Delay(Poll, Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Poll, Time, cancellationToken);
         }
 
         async Task<string?> WhatIsMissingAsync()
         {
             try
             {
-                return missing(await Store.GetReportsAsync(cancellationToken).ConfigureAwait(false));
+                return missing(await Store.GetReportsAsync(cancellationToken));
             }
             catch (PgClusterException e) when (IsSilence(e))
             {
@@ -146,33 +146,33 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
 
     private async Task<MembershipFacts> LookAsync(CancellationToken cancellationToken)
     {
-        var view = await Observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
+        var view = await Observer.ObserveAsync(cancellationToken);
         if (!view.Store.HasQuorum)
         {
             return new MembershipFacts(file, Members.Unread, view, Initialized: false);
         }
 
-        var members = await Members.ReadAsync(Store, cancellationToken).ConfigureAwait(false);
-        var state = await ClusterState.ReadAsync(Store, Config, cancellationToken).ConfigureAwait(false);
+        var members = await Members.ReadAsync(Store, cancellationToken);
+        var state = await ClusterState.ReadAsync(Store, Config, cancellationToken);
         return new MembershipFacts(file, members, view, Initialized: (state[StoreKeys.Cluster] ?? state[StoreKeys.LastLeader]) is not null);
     }
 
     private async Task<string> AgentsAsync(string[] agents, TimeSpan budget, CancellationToken cancellationToken)
     {
         // An agent that is down reads the members when it starts.
-        var speaking = (await Store.GetReportsAsync(cancellationToken).ConfigureAwait(false)).Select(r => r.Name).Intersect(agents, StringComparer.Ordinal).ToArray();
+        var speaking = (await Store.GetReportsAsync(cancellationToken)).Select(r => r.Name).Intersect(agents, StringComparer.Ordinal).ToArray();
         await UntilAsync(
             budget,
             reports => speaking.Except(reports.Where(r => r.MembersRevision >= _written).Select(r => r.Name), StringComparer.Ordinal).ToArray() is { Length: > 0 } missing
                 ? $"{string.Join(", ", missing)} do not work with the new nodes yet"
                 : null,
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
         return $"{string.Join(", ", speaking)} work with the new nodes";
     }
 
     private async Task<string> TryTakeBackAsync(CancellationToken cancellationToken)
     {
-        if ((await Store.GetAsync(_key, cancellationToken).ConfigureAwait(false))?.Value == _before?.Value)
+        if ((await Store.GetAsync(_key, cancellationToken))?.Value == _before?.Value)
         {
             return "as it was";
         }
@@ -180,7 +180,7 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
         var commit = await Store.CommitAsync(
             [new StoreCondition.ModRevisionIs(_key, _written)],
             [_before is { } before ? new StoreOperation.Put(_key, before.Value) : new StoreOperation.Delete(_key)],
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
         return commit.Succeeded ? "as it was" : throw new PgClusterException(Reason.PlanStale, $"{_key} was written by somebody else meanwhile: it stays so") { Target = name };
     }
 

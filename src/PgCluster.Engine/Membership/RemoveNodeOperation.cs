@@ -28,19 +28,19 @@ internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig fi
     private async Task<string> LeavePolicyAsync(CancellationToken cancellationToken)
     {
         // Whoever may not lead is not waited for: the leader's agent lets others take its place before it takes this one off the list.
-        await WriteAsync("not to lead", now => now with { NoFailover = true, By = Actor }, cancellationToken).ConfigureAwait(false);
-        return await UnwaitedAsync(cancellationToken).ConfigureAwait(false);
+        await WriteAsync("not to lead", now => now with { NoFailover = true, By = Actor }, cancellationToken);
+        return await UnwaitedAsync(cancellationToken);
     }
 
     private async Task<string> LeaveAsync(CancellationToken cancellationToken)
     {
-        if ((await Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false))?.Node == request.Name)
+        if ((await Store.GetLeaderAsync(cancellationToken))?.Node == request.Name)
         {
             throw new PgClusterException(Reason.PlanStale, $"{request.Name} has taken the lead meanwhile") { Target = request.Name };
         }
 
         return await WriteAsync(
-            "no member", now => now with { NoFailover = Before?.NoFailover, Removed = true, StopServer = request.StopServer, By = Actor }, cancellationToken).ConfigureAwait(false);
+            "no member", now => now with { NoFailover = Before?.NoFailover, Removed = true, StopServer = request.StopServer, By = Actor }, cancellationToken);
     }
 
     private async Task<string> StopAsync(CancellationToken cancellationToken)
@@ -50,7 +50,7 @@ internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig fi
             reports => reports.FirstOrDefault(r => r.Postgres is { State: NodeState.Running, Role: NodeRole.Primary }) is not { } primary ? "no primary reports"
                 : primary.Postgres.Standbys.Any(s => s.Name == request.Name) ? $"{request.Name} streams still"
                 : null,
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
         return $"{request.Name} streams no more";
     }
 }

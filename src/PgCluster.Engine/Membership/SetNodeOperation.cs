@@ -28,7 +28,7 @@ internal sealed class SetNodeOperation(ClusterScope cluster, ClusterConfig file,
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
-        var report = await base.RunStepsAsync(observer, cancellationToken).ConfigureAwait(false);
+        var report = await base.RunStepsAsync(observer, cancellationToken);
         return report with { Why = $"{request.Name}: {Plan.Steps[0].Description}{(request.Why.Length > 0 ? $"; {request.Why}" : "")}" };
     }
 }

@@ -23,31 +23,31 @@ internal abstract class AgentCommands : ICommonNodeAgent
         _node.Server.InspectServerAsync([.. upstreams.Distinct().Select(name => _node.Known(new(name, "", 0)))], cancellationToken);
 
     public async Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken) =>
-        [.. (await _node.Server.GetOpenTransactionsAsync(olderThan, cancellationToken).ConfigureAwait(false)).Select(b => b with { Node = Name })];
+        [.. (await _node.Server.GetOpenTransactionsAsync(olderThan, cancellationToken)).Select(b => b with { Node = Name })];
 
     public async Task<int> TerminateSessionsAsync(OperationToken operation, IReadOnlyList<int> pids, CancellationToken cancellationToken)
     {
-        await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        return await _node.Server.TerminateSessionsAsync(pids, cancellationToken).ConfigureAwait(false);
+        await VerifyAsync(operation, cancellationToken);
+        return await _node.Server.TerminateSessionsAsync(pids, cancellationToken);
     }
 
     public async Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        await _node.Server.CheckpointAsync(cancellationToken).ConfigureAwait(false);
+        await VerifyAsync(operation, cancellationToken);
+        await _node.Server.CheckpointAsync(cancellationToken);
     }
 
     public Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) => _node.Server.WaitForReplayAsync(lsn, cancellationToken);
 
     public async Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) =>
-        await _node.Server.GetSessionsAsync(cancellationToken).ConfigureAwait(false);
+        await _node.Server.GetSessionsAsync(cancellationToken);
 
     /// <summary>Refuses a caller that may not command this server.</summary>
     private protected virtual Task VerifyAsync(OperationToken operation, CancellationToken cancellationToken) => VerifyLockAsync(operation, cancellationToken);
 
     private protected async Task VerifyLockAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        var held = await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken).ConfigureAwait(false);
+        var held = await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken);
         if (held?.Key != operation.LockKey || held.CreateRevision != operation.LockRevision)
         {
             throw new PgClusterException(Reason.LockLost, $"operation {operation.Id} does not hold the cluster's lock");

@@ -54,7 +54,7 @@ internal abstract class AgentContext(
 
     public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken)
     {
-        var status = Status = Complete(await server.ProbeAsync(cancellationToken).ConfigureAwait(false));
+        var status = Status = Complete(await server.ProbeAsync(cancellationToken));
         if (PostgresVersions.Warning(PostgresVersions.MajorOf(status.ServerVersion)) is { } warning && warning != _versionWarning)
         {
             _versionWarning = warning;
@@ -70,8 +70,8 @@ internal abstract class AgentContext(
     /// <summary>Reads the store for a round, and ends the suspensions whose time is over.</summary>
     public async Task<ClusterState> ReadStateAsync(IReadOnlyList<string> moreKeys, CancellationToken cancellationToken)
     {
-        var state = await ClusterState.ReadAsync(store, config, moreKeys, cancellationToken).ConfigureAwait(false);
-        state = await state.EndOverdueSuspensionsAsync(store, time, cancellationToken).ConfigureAwait(false);
+        var state = await ClusterState.ReadAsync(store, config, moreKeys, cancellationToken);
+        state = await state.EndOverdueSuspensionsAsync(store, time, cancellationToken);
         SuspendedNodes = state.SuspendedNodes;
         return state;
     }
@@ -91,14 +91,14 @@ internal abstract class AgentContext(
     /// <summary>Waits for the gate; it is held until the result is disposed.</summary>
     public async Task<IDisposable> EnterAsync(CancellationToken cancellationToken)
     {
-        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _gate.WaitAsync(cancellationToken);
         return new Entered(_gate);
     }
 
     /// <summary>Waits for the gate as a round does: also for the end of <see cref="PutRoundsOff"/>, and meanwhile leaves the gate to commands.</summary>
     public async Task<IDisposable> EnterRoundAsync(CancellationToken cancellationToken)
     {
-        var gate = await EnterAsync(cancellationToken).ConfigureAwait(false);
+        var gate = await EnterAsync(cancellationToken);
         var left = _putOff.For - time.GetElapsedTime(_putOff.At);
         if (left <= TimeSpan.Zero)
         {
@@ -106,8 +106,8 @@ internal abstract class AgentContext(
         }
 
         gate.Dispose();
-        await Task.Delay(left, time, cancellationToken).ConfigureAwait(false);
-        return await EnterAsync(cancellationToken).ConfigureAwait(false);
+        await Task.Delay(left, time, cancellationToken);
+        return await EnterAsync(cancellationToken);
     }
 
     /// <summary>No round begins for so long. For whoever holds the gate.</summary>

@@ -36,7 +36,7 @@ internal abstract class AgentLoop
     {
         try
         {
-            await Node.ProbeAsync(cancellationToken).ConfigureAwait(false);
+            await Node.ProbeAsync(cancellationToken);
         }
         catch (PgClusterException e)
         {
@@ -59,7 +59,7 @@ internal abstract class AgentLoop
         {
             try
             {
-                await ReconcileAsync(cancellationToken).ConfigureAwait(false);
+                await ReconcileAsync(cancellationToken);
             }
             catch (PgClusterException e)
             {

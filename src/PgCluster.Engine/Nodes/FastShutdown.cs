@@ -6,10 +6,10 @@ internal static class FastShutdown
     /// <summary>A standby that hangs must not keep clients waiting: a shutdown without progress becomes an immediate one.</summary>
     public static async Task OrImmediateAsync(NodeContext node, TimeSpan patience)
     {
-        if (!await TryAsync(node.Server, patience, node.Time).ConfigureAwait(false))
+        if (!await TryAsync(node.Server, patience, node.Time))
         {
             NodeLog.ShutdownTooSlow(node.Logger, patience.TotalSeconds);
-            await node.Server.StopAsync(ShutdownMode.Immediate, CancellationToken.None).ConfigureAwait(false);
+            await node.Server.StopAsync(ShutdownMode.Immediate, CancellationToken.None);
         }
     }
 
@@ -21,7 +21,7 @@ internal static class FastShutdown
         var stop = server.StopAsync(ShutdownMode.Fast, stalled.Token);
         while (!stop.IsCompleted)
         {
-            await Task.WhenAny(stop, Task.Delay(patience / 10, time)).ConfigureAwait(false);
+            await Task.WhenAny(stop, Task.Delay(patience / 10, time));
             if (server.ReadCheckpointProgress() is { } now && now != progress)
             {
                 progress = now;
@@ -31,7 +31,7 @@ internal static class FastShutdown
 
         try
         {
-            await stop.ConfigureAwait(false);
+            await stop;
             return true;
         }
         catch (OperationCanceledException)

@@ -35,7 +35,7 @@ internal sealed class LeaderFitness(NodeContext node)
             return null;
         }
 
-        var reports = await node.Store.GetReportsAsync(cancellationToken).ConfigureAwait(false);
+        var reports = await node.Store.GetReportsAsync(cancellationToken);
         NodeReport[] others = [.. reports.Where(r => r.Name != node.Self.Name)];
         var why = isUnreachable ? "the observers agree that this node is not healthy" : Overdue(server, deadline!.Value, others);
         return why is not null && new ElectionBallot(state).AsGuarded().Rehearse(node.Config, others, node.IsHealthy).Winner is not null ? why : null;

@@ -34,7 +34,7 @@ internal sealed class LeaderPause(NodeContext node)
     {
         if (Interlocked.Exchange(ref _begun, null) is { } begun)
         {
-            await begun.Pause.EndAsync(null, cancellationToken).ConfigureAwait(false);
+            await begun.Pause.EndAsync(null, cancellationToken);
         }
     }
 

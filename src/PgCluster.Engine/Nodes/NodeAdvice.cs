@@ -24,15 +24,15 @@ internal sealed class NodeAdvice
         }
 
         var began = _node.History.Now;
-        var ballot = await ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
+        var ballot = await ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken);
 
         // In this mode no leader is guarded, which forbids an election: the question is who would win if there were one.
         var verdict = await ballot.AsGuarded().VoteAsync(
             _node.Config, (node, token) => node.Name == _node.Self.Name ? Task.FromResult(_node.Describe(situation.Server)) : _node.Peers.Node(node.Name).GetStatusAsync(token),
-            lost.Node, _node.IsHealthy, _node.Time, cancellationToken).ConfigureAwait(false);
+            lost.Node, _node.IsHealthy, _node.Time, cancellationToken);
         var why = situation.HoldsLease ? $"{lost.Node} is unfit to lead: {situation.Unfit}" : $"nobody leads since {lost.Left ?? $"the lease of {lost.Node} ended"}";
         var advice = verdict.Winner is { } winner ? $"{winner} would take over from {lost.Node}: {verdict.Evidence}" : $"nobody would take over from {lost.Node}: {verdict.Evidence}";
-        if (await OperationHistory.AddOnceAsync(_node.Store, _node.History.Describe("advice", $"{why}; {advice}", lost.Node, verdict, began), about, cancellationToken).ConfigureAwait(false))
+        if (await OperationHistory.AddOnceAsync(_node.Store, _node.History.Describe("advice", $"{why}; {advice}", lost.Node, verdict, began), about, cancellationToken))
         {
             NodeLog.Advice(_node.Logger, advice, why);
         }

@@ -36,18 +36,18 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     {
         while (_node.Intent.StoppedFor is not null && !_returnTimer.IsCompleted)
         {
-            await Task.WhenAny(_returnTimer, Task.Delay(BetweenLooks, _node.Time)).ConfigureAwait(false);
+            await Task.WhenAny(_returnTimer, Task.Delay(BetweenLooks, _node.Time));
         }
     }
 
-    public override async Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken) => _node.Describe(await _node.ProbeAsync(cancellationToken).ConfigureAwait(false));
+    public override async Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken) => _node.Describe(await _node.ProbeAsync(cancellationToken));
 
     public async Task<PostgresShutdown> StopPrimaryAsync(OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
+        using var gate = await _node.EnterAsync(cancellationToken);
         var probe = _node.Server.ProbeAsync(cancellationToken);
-        await Task.WhenAll(VerifyAsync(operation, cancellationToken), probe).ConfigureAwait(false);
-        var status = await probe.ConfigureAwait(false);
+        await Task.WhenAll(VerifyAsync(operation, cancellationToken), probe);
+        var status = await probe;
         if (status is not { Role: NodeRole.Primary, State: NodeState.Running })
         {
             throw new PgClusterException(Reason.PlanStale, $"{Name} is {status.Role} and {status.State}") { Target = Name };
@@ -60,16 +60,16 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             throw new PgClusterException(Reason.NoEligibleCandidate, $"{target} does not stream from {Name} any more") { Target = target };
         }
 
-        var successor = status.Archive is null ? null : await _node.ReportOfAsync(target, cancellationToken).ConfigureAwait(false);
+        var successor = status.Archive is null ? null : await _node.ReportOfAsync(target, cancellationToken);
         var mode = ArchiveRule.StopFor(status, successor?.Postgres, status.Standbys.All(s => _node.Config.Nodes.Any(n => n.Name == s.Name)));
         NodeLog.Stopping(_node.Logger, operation.Id, target, expiry.TotalSeconds);
         ArmReturnTimer(operation.Id, status.PostmasterPid, expiry);
 
-        var shutdown = await _node.Server.StopAsync(mode, cancellationToken).ConfigureAwait(false);
-        await _node.MarkDeposedAsync().ConfigureAwait(false);
+        var shutdown = await _node.Server.StopAsync(mode, cancellationToken);
+        await _node.MarkDeposedAsync();
 
         // The leadership stays with this node until the target takes it over: nobody else is to be elected meanwhile.
-        if (shutdown.Clean && !await _node.Lease.YieldAsync(operation.Id, cancellationToken).ConfigureAwait(false))
+        if (shutdown.Clean && !await _node.Lease.YieldAsync(operation.Id, cancellationToken))
         {
             throw new PgClusterException(Reason.LockLost, $"{Name} does not lead any more") { Target = Name };
         }
@@ -80,8 +80,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     /// <summary>See <see cref="INodeAgent.RestartPrimaryAsync"/>. The lock need not be held: an operation that lost it has to be undone too.</summary>
     public async Task RestartPrimaryAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
-        if (await SettleAsync(operation.Id, cancellationToken).ConfigureAwait(false) != NodeAction.Start)
+        using var gate = await _node.EnterAsync(cancellationToken);
+        if (await SettleAsync(operation.Id, cancellationToken) != NodeAction.Start)
         {
             throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} was decided for its target: {Name} replicates from it") { Target = Name };
         }
@@ -97,49 +97,49 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
     public async Task<Promotion> PromoteAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
+        using var gate = await _node.EnterAsync(cancellationToken);
 
         // A look that the server did not answer in time says nothing of its timeline, and the leader's record would carry a wrong one.
-        var before = _node.Status is { Role: NodeRole.Standby, State: NodeState.Running, Timeline: > 0 } seen ? seen : await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
+        var before = _node.Status is { Role: NodeRole.Standby, State: NodeState.Running, Timeline: > 0 } seen ? seen : await _node.Server.ProbeAsync(cancellationToken);
         _node.RefuseUnlessOurs(before);
-        var decided = await _promotion.DecideForSelfAsync(operation, before, cancellationToken).ConfigureAwait(false);
-        return await _promotion.PromoteAndPublishAsync(decided, before).ConfigureAwait(false);
+        var decided = await _promotion.DecideForSelfAsync(operation, before, cancellationToken);
+        return await _promotion.PromoteAndPublishAsync(decided, before);
     }
 
     public async Task FollowAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         upstream = _node.Known(upstream);
         int timeline;
-        using (await _node.EnterAsync(cancellationToken).ConfigureAwait(false))
+        using (await _node.EnterAsync(cancellationToken))
         {
-            await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-            timeline = await TimelineOfAsync(operation, upstream, cancellationToken).ConfigureAwait(false);
+            await VerifyAsync(operation, cancellationToken);
+            timeline = await TimelineOfAsync(operation, upstream, cancellationToken);
             if (_node.Intent.StoppedFor is not null)
             {
-                await FinishStopAsync(cancellationToken).ConfigureAwait(false);
+                await FinishStopAsync(cancellationToken);
             }
 
             // Not with the caller's token: one that dies now must not leave a server behind that is a standby on disk and down. Until this is done
             // the return timer stays armed.
             using var budget = new CancellationTokenSource(_node.Config.Failover.FollowTimeout, _node.Time);
-            await _node.Server.FollowAsync(await WithSlotAsync(upstream, budget.Token).ConfigureAwait(false), budget.Token).ConfigureAwait(false);
+            await _node.Server.FollowAsync(await WithSlotAsync(upstream, budget.Token), budget.Token);
             _node.Intend(i => i.Settle());
-            await _node.Lease.ReleaseAsync($"it replicates from {upstream.Name}", cancellationToken).ConfigureAwait(false);
+            await _node.Lease.ReleaseAsync($"it replicates from {upstream.Name}", cancellationToken);
         }
 
-        await UntilStreamingAsync(upstream, timeline, cancellationToken).ConfigureAwait(false);
+        await UntilStreamingAsync(upstream, timeline, cancellationToken);
     }
 
     public async Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken) =>
-        await _node.Server.SurveyAsync([.. others.Select(o => _node.Known(o))], cancellationToken).ConfigureAwait(false) with { AgentVersion = _node.Version };
+        await _node.Server.SurveyAsync([.. others.Select(o => _node.Known(o))], cancellationToken) with { AgentVersion = _node.Version };
 
     public async Task AdoptAsync(OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         upstream = _node.Known(upstream);
-        using (await _node.EnterAsync(cancellationToken).ConfigureAwait(false))
+        using (await _node.EnterAsync(cancellationToken))
         {
-            await VerifyLockAsync(operation, cancellationToken).ConfigureAwait(false);
-            var status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
+            await VerifyLockAsync(operation, cancellationToken);
+            var status = await _node.Server.ProbeAsync(cancellationToken);
             if (status.SystemIdentifier != systemIdentifier)
             {
                 throw new PgClusterException(Reason.ForeignServer, $"the server of {Name} is of database system {status.SystemIdentifier}, not {systemIdentifier}") { Target = Name };
@@ -150,26 +150,26 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
                 throw new PgClusterException(Reason.PlanStale, $"{Name} is {status.Role} and {status.State}: {status.Evidence}") { Target = Name };
             }
 
-            await _node.Server.FollowAsync(upstream, cancellationToken).ConfigureAwait(false);
+            await _node.Server.FollowAsync(upstream, cancellationToken);
         }
 
-        await UntilStreamingAsync(upstream, 0, cancellationToken).ConfigureAwait(false);
+        await UntilStreamingAsync(upstream, 0, cancellationToken);
     }
 
     public async Task<string> MakeServerAsync(OperationToken operation, string locale, string encoding, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
-        await VerifyLockAsync(operation, cancellationToken).ConfigureAwait(false);
-        await RefuseIfKnownAsync(cancellationToken).ConfigureAwait(false);
-        return await _node.Server.MakeNewAsync(NewServerOrder.For(_node.Config, _node.Self, operation.Id, locale, encoding), cancellationToken).ConfigureAwait(false);
+        using var gate = await _node.EnterAsync(cancellationToken);
+        await VerifyLockAsync(operation, cancellationToken);
+        await RefuseIfKnownAsync(cancellationToken);
+        return await _node.Server.MakeNewAsync(NewServerOrder.For(_node.Config, _node.Self, operation.Id, locale, encoding), cancellationToken);
     }
 
     public async Task BeginServerAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
-        await VerifyLockAsync(operation, cancellationToken).ConfigureAwait(false);
-        await RefuseIfKnownAsync(cancellationToken).ConfigureAwait(false);
-        await _node.Server.PlaceNewAsync(operation.Id, cancellationToken).ConfigureAwait(false);
+        using var gate = await _node.EnterAsync(cancellationToken);
+        await VerifyLockAsync(operation, cancellationToken);
+        await RefuseIfKnownAsync(cancellationToken);
+        await _node.Server.PlaceNewAsync(operation.Id, cancellationToken);
 
         // It is down because nobody has started it yet, not because a person wants it so.
         _node.Intend(i => i.Stop());
@@ -178,14 +178,14 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
     public async Task<bool> DiscardServerAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
-        return await _node.Server.DiscardNewAsync(operation.Id, cancellationToken).ConfigureAwait(false);
+        using var gate = await _node.EnterAsync(cancellationToken);
+        return await _node.Server.DiscardNewAsync(operation.Id, cancellationToken);
     }
 
     /// <summary>Only a cluster that nobody has ever led can be made.</summary>
     private async Task RefuseIfKnownAsync(CancellationToken cancellationToken)
     {
-        var state = await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
+        var state = await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken);
         if ((state[StoreKeys.Cluster] ?? state[StoreKeys.Leader] ?? state[StoreKeys.LastLeader]) is { } found)
         {
             throw new PgClusterException(Reason.PlanStale, $"{_node.Config.Name} exists already: {found.Key} is in etcd") { Target = Name };
@@ -197,7 +197,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         var wanted = NodeContext.TextOf(upstream);
         while (true)
         {
-            _node.Status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
+            _node.Status = await _node.Server.ProbeAsync(cancellationToken);
             if (_node.Status is { State: NodeState.Running, Role: NodeRole.Standby } && _node.Status.UpstreamAddress == wanted && _node.Status.Timeline >= timeline)
             {
                 _node.Wake();
@@ -209,7 +209,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
                 throw new PgClusterException(Reason.PostgresUnavailable, $"{Name} went down again as a standby of {upstream.Name}: {_node.Status.Evidence}") { Target = Name };
             }
 
-            await Task.Delay(TimeSpan.FromMilliseconds(10), _node.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(10), _node.Time, cancellationToken);
         }
     }
 
@@ -218,8 +218,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
     public override async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
-        await VerifyLockAsync(operation, cancellationToken).ConfigureAwait(false);
+        using var gate = await _node.EnterAsync(cancellationToken);
+        await VerifyLockAsync(operation, cancellationToken);
 
         // Only a copy that a person has asked for may take the place of what is not this cluster's.
         if (order.Request != RepairMethod.Clone)
@@ -227,14 +227,14 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             _node.RefuseUnlessOurs(_node.Status);
         }
 
-        return await _rejoin.RunAsync(await WithSlotAsync(_node.Known(upstream), cancellationToken).ConfigureAwait(false), order, cancellationToken).ConfigureAwait(false);
+        return await _rejoin.RunAsync(await WithSlotAsync(_node.Known(upstream), cancellationToken), order, cancellationToken);
     }
 
     public async Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
-        await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        var status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
+        using var gate = await _node.EnterAsync(cancellationToken);
+        await VerifyAsync(operation, cancellationToken);
+        var status = await _node.Server.ProbeAsync(cancellationToken);
         var isPrimary = status.Role == NodeRole.Primary;
         if (status.State is not (NodeState.Running or NodeState.NotStreaming) || (isPrimary && !_node.Lease.IsHeld))
         {
@@ -244,14 +244,14 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         // From here on without the caller's token: a server that was told to stop has to be started again.
         NodeLog.Restarting(_node.Logger, operation.Id, status.Role);
         _node.Intend(i => i.Restart(status.PostmasterPid));
-        await FastShutdown.OrImmediateAsync(_node, _node.Config.Failover.MigrateTimeout).ConfigureAwait(false);
-        var failure = isPrimary ? await _leader.ComeBackAsync().ConfigureAwait(false) : await StartStandbyAsync().ConfigureAwait(false);
+        await FastShutdown.OrImmediateAsync(_node, _node.Config.Failover.MigrateTimeout);
+        var failure = isPrimary ? await _leader.ComeBackAsync() : await StartStandbyAsync();
         if (failure is not null)
         {
             throw new PgClusterException(Reason.PostgresUnavailable, $"{Name} did not come back: {failure}") { Target = Name };
         }
 
-        _node.Status = await _node.Server.ProbeAsync(CancellationToken.None).ConfigureAwait(false);
+        _node.Status = await _node.Server.ProbeAsync(CancellationToken.None);
         _node.Wake();
     }
 
@@ -267,16 +267,16 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     /// <summary>Brings the server back when the operation that stopped it was forgotten. Carries the operation's id: a later one is none of its business.</summary>
     private async Task ReturnAfterAsync(string operationId, TimeSpan expiry, CancellationToken cancellationToken)
     {
-        await Task.Delay(expiry, _node.Time, cancellationToken).ConfigureAwait(false);
+        await Task.Delay(expiry, _node.Time, cancellationToken);
         while (_node.Intent.StoppedFor == operationId)
         {
             try
             {
-                using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
+                using var gate = await _node.EnterAsync(cancellationToken);
                 if (_node.Intent.StoppedFor == operationId)
                 {
                     NodeLog.Expired(_node.Logger, operationId);
-                    await SettleAsync(operationId, cancellationToken).ConfigureAwait(false);
+                    await SettleAsync(operationId, cancellationToken);
                 }
             }
             catch (PgClusterException e) when (e.Reason == Reason.PlanStale)
@@ -288,19 +288,19 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
             {
                 // The leadership ended while the server was being started: the next try decides anew.
-                await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken);
             }
             catch (PgClusterException e)
             {
                 _node.LogFailure(e);
-                await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken);
             }
 #pragma warning disable CA1031 // A full disk, say: as long as nobody settles the operation, this agent does nothing but report.
             catch (Exception e) when (!cancellationToken.IsCancellationRequested)
 #pragma warning restore CA1031
             {
                 NodeLog.Defect(_node.Logger, e);
-                await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken);
             }
         }
     }
@@ -310,7 +310,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         using var budget = new CancellationTokenSource(_node.Config.Failover.RestartTimeout, _node.Time);
         try
         {
-            await _node.Server.StartAsync(budget.Token).ConfigureAwait(false);
+            await _node.Server.StartAsync(budget.Token);
             _node.Intend(i => i.Started());
             return null;
         }
@@ -327,24 +327,24 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     /// <summary>Settles an operation that stopped this server: abandoned, it starts as the primary it was; decided for the target, it follows.</summary>
     private async Task<NodeAction> SettleAsync(string operationId, CancellationToken cancellationToken)
     {
-        var decision = await DecisionLog.DecideAsync(_node.Store, operationId, DecisionState.Abandoned, 0, [], cancellationToken).ConfigureAwait(false);
+        var decision = await DecisionLog.DecideAsync(_node.Store, operationId, DecisionState.Abandoned, 0, [], cancellationToken);
         var action = decision.State == DecisionState.Promoted && decision.Target != Name ? NodeAction.Follow : NodeAction.Start;
         NodeLog.Settled(_node.Logger, operationId, decision.State, action);
-        var status = await FinishStopAsync(cancellationToken).ConfigureAwait(false);
+        var status = await FinishStopAsync(cancellationToken);
         if (action == NodeAction.Start)
         {
             // It still leads, or does so again; and says that it does not yield any more, so that the operation's target cannot take over.
-            if (!(_node.Lease.IsHeld && await _node.Lease.YieldAsync(null, cancellationToken).ConfigureAwait(false)) && !await _leader.LeadAsync(status, cancellationToken).ConfigureAwait(false))
+            if (!(_node.Lease.IsHeld && await _node.Lease.YieldAsync(null, cancellationToken)) && !await _leader.LeadAsync(status, cancellationToken))
             {
                 throw new PgClusterException(Reason.PlanStale, $"operation {operationId} was abandoned, but {Name} does not lead any more") { Target = Name };
             }
 
-            await _node.Server.StartAsync(_node.Lease.Token).ConfigureAwait(false);
+            await _node.Server.StartAsync(_node.Lease.Token);
         }
         else
         {
-            await _node.Server.FollowAsync(await WithSlotAsync(_node.UpstreamOf(decision.Target), cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
-            await _node.Lease.ReleaseAsync($"it replicates from {decision.Target}", cancellationToken).ConfigureAwait(false);
+            await _node.Server.FollowAsync(await WithSlotAsync(_node.UpstreamOf(decision.Target), cancellationToken), cancellationToken);
+            await _node.Lease.ReleaseAsync($"it replicates from {decision.Target}", cancellationToken);
         }
 
         _node.Intend(i => i.Settle());
@@ -355,10 +355,10 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     /// <summary>An operation does not wait for the end of the postmaster that it stops, and that one never accepts connections again. Returns the server as it was found.</summary>
     private async Task<PostgresStatus> FinishStopAsync(CancellationToken cancellationToken)
     {
-        var status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
+        var status = await _node.Server.ProbeAsync(cancellationToken);
         if (status.PostmasterPid != 0 && status.PostmasterPid == _node.Intent.EndsOnCommand)
         {
-            await FastShutdown.OrImmediateAsync(_node, new LeaderTiming(_node.Config.Leader.Ttl).StopBudget).ConfigureAwait(false);
+            await FastShutdown.OrImmediateAsync(_node, new LeaderTiming(_node.Config.Leader.Ttl).StopBudget);
         }
 
         return status;
@@ -366,8 +366,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
     private async Task<UpstreamAddress> WithSlotAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        var status = _node.Status ?? await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
-        var slots = (await _node.ReportOfAsync(upstream.Name, cancellationToken).ConfigureAwait(false))?.Postgres.Slots ?? [];
+        var status = _node.Status ?? await _node.Server.ProbeAsync(cancellationToken);
+        var slots = (await _node.ReportOfAsync(upstream.Name, cancellationToken))?.Postgres.Slots ?? [];
         return upstream with { Slot = SlotRule.ToStreamThrough(_node.Config, Name, status, slots) };
     }
 
@@ -376,12 +376,12 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     /// timeline to its end first and disconnects there, so one that streams at all has not arrived yet.
     /// </summary>
     private async Task<int> TimelineOfAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken) =>
-        await _node.Store.GetOperationAsync(cancellationToken).ConfigureAwait(false) is { State: DecisionState.Promoted } decision
+        await _node.Store.GetOperationAsync(cancellationToken) is { State: DecisionState.Promoted } decision
             && decision.Id == operation.Id && decision.Target == upstream.Name ? decision.Timeline : 0;
 
     private protected override async Task VerifyAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        await VerifyLockAsync(operation, cancellationToken).ConfigureAwait(false);
+        await VerifyLockAsync(operation, cancellationToken);
         _node.RefuseUnlessOurs(_node.Status);
     }
 }

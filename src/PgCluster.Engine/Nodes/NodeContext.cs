@@ -92,7 +92,7 @@ internal sealed class NodeContext : AgentContext
         string? error;
         try
         {
-            error = await _directory.TryMarkDeposedAsync().WaitAsync(new LeaderTiming(Config.Leader.Ttl).StopBudget, Time).ConfigureAwait(false);
+            error = await _directory.TryMarkDeposedAsync().WaitAsync(new LeaderTiming(Config.Leader.Ttl).StopBudget, Time);
         }
         catch (TimeoutException)
         {
@@ -215,7 +215,7 @@ internal sealed class NodeContext : AgentContext
         try
         {
             var upstream = UpstreamOf(name);
-            return await Peers.PostgresAnswersAsync(upstream.Host, upstream.Port, budget.Token).WaitAsync(budget.Token).ConfigureAwait(false);
+            return await Peers.PostgresAnswersAsync(upstream.Host, upstream.Port, budget.Token).WaitAsync(budget.Token);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
@@ -225,7 +225,7 @@ internal sealed class NodeContext : AgentContext
 
     /// <summary>What a node's agent said last; null when it has not, or its lease is over.</summary>
     public async Task<NodeReport?> ReportOfAsync(string name, CancellationToken cancellationToken) =>
-        await Store.GetAsync(StoreKeys.Nodes + name, cancellationToken).ConfigureAwait(false) is { } entry ? NodeReport.FromJson(entry.Value) : null;
+        await Store.GetAsync(StoreKeys.Nodes + name, cancellationToken) is { } entry ? NodeReport.FromJson(entry.Value) : null;
 
     /// <summary>Where a node of the configuration is streamed from.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>

@@ -102,7 +102,7 @@ internal sealed class NodeFailsafe
         string[] others = [.. _node.Config.Nodes.Select(n => n.Name).Where(n => n != _node.Self.Name)];
         try
         {
-            await AtOnce.EachAsync(others, name => _node.Peers.Node(name).VouchAsync(leader.Node, leader.Term, storeIsFull, cancellationToken)).ConfigureAwait(false);
+            await AtOnce.EachAsync(others, name => _node.Peers.Node(name).VouchAsync(leader.Node, leader.Term, storeIsFull, cancellationToken));
             return true;
         }
         catch (PgClusterException e)

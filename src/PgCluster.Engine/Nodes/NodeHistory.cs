@@ -65,7 +65,7 @@ internal sealed class NodeHistory(string node, string cluster, IClusterStore sto
         {
             try
             {
-                await OperationHistory.AddAsync(store, report, cancellationToken).ConfigureAwait(false);
+                await OperationHistory.AddAsync(store, report, cancellationToken);
             }
             catch (PgClusterException)
             {

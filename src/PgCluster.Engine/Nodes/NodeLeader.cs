@@ -50,12 +50,12 @@ internal sealed class NodeLeader
     /// <summary>Takes the leadership for a server that is, or was, the primary. False when another node has it, the store has changed, or the server lacks WAL.</summary>
     public async Task<bool> LeadAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
-        var ballot = await ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
+        var ballot = await ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken);
 
         // Read again: whoever has led since the look that brought this about has what this server may lack.
         var now = new NodeSituation(_node.Self.Name, status) { Cluster = ballot.State.Cluster, Leader = ballot.State.Leader, LastLeader = ballot.LastLeader, Decision = ballot.State.Operation };
         if (now.IsForeign || now.AnotherOutranks || (status is { Role: NodeRole.Primary, PostmasterPid: 0 }
-            && await _startCheck.CompareWithStoreAsync(status, ballot.LastLeader, cancellationToken).ConfigureAwait(false) is not null))
+            && await _startCheck.CompareWithStoreAsync(status, ballot.LastLeader, cancellationToken) is not null))
         {
             return false;
         }
@@ -65,7 +65,7 @@ internal sealed class NodeLeader
         return await _node.Lease.TakeAsync(
             ballot.State[StoreKeys.Leader], LastLeader.Resumed(_node.Self.Name, status.Timeline, status.Lsn, ballot.LastLeader), ballot.Unchanged,
             [.. Identify(ballot.State.Cluster, status), .. policy is null ? (IReadOnlyList<StoreOperation>)[] : [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())]],
-            early: null, cancellationToken).ConfigureAwait(false);
+            early: null, cancellationToken);
     }
 
     /// <summary>What makes the cluster the database system that its leader serves, where nobody has said yet which one it is.</summary>
@@ -77,29 +77,29 @@ internal sealed class NodeLeader
     public async Task LeadAgainAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
         var isOutdated = _node.Records.IsOutdated;
-        if (await LeadAsync(situation.Server, cancellationToken).ConfigureAwait(false)
-            && !await FindLostWalAsync(situation, isOutdated, cancellationToken).ConfigureAwait(false))
+        if (await LeadAsync(situation.Server, cancellationToken)
+            && !await FindLostWalAsync(situation, isOutdated, cancellationToken))
         {
-            await StartInRoundAsync(null, cancellationToken).ConfigureAwait(false);
+            await StartInRoundAsync(null, cancellationToken);
         }
     }
 
     /// <summary>This node leads and its server is gone: a standby takes over at once, or the server is started in place. Clients wait meanwhile.</summary>
     public async Task RecoverAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
-        if (!_start.IsCompleted || (!_node.Lease.IsHeld && !await LeadAsync(situation.Server, cancellationToken).ConfigureAwait(false)))
+        if (!_start.IsCompleted || (!_node.Lease.IsHeld && !await LeadAsync(situation.Server, cancellationToken)))
         {
             return;
         }
 
         Pause.BeginUnlessBegun();
-        if (ReleasesLeadership(await _node.Store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false)))
+        if (ReleasesLeadership(await _node.Store.GetSynchronousAsync(cancellationToken)))
         {
-            await KillAndReleaseAsync($"PostgreSQL ended: {situation.Server.Evidence}", cancellationToken).ConfigureAwait(false);
+            await KillAndReleaseAsync($"PostgreSQL ended: {situation.Server.Evidence}", cancellationToken);
             return;
         }
 
-        if (await FindLostWalAsync(situation, _node.Records.IsOutdated, cancellationToken).ConfigureAwait(false))
+        if (await FindLostWalAsync(situation, _node.Records.IsOutdated, cancellationToken))
         {
             return;
         }
@@ -109,8 +109,7 @@ internal sealed class NodeLeader
             _restarts.Add(_node.Time.GetTimestamp());
         }
 
-        await StartInRoundAsync($"PostgreSQL of {_node.Self.Name}, which leads, was down and was started again in place: {situation.Server.Evidence}", cancellationToken)
-            .ConfigureAwait(false);
+        await StartInRoundAsync($"PostgreSQL of {_node.Self.Name}, which leads, was down and was started again in place: {situation.Server.Evidence}", cancellationToken);
     }
 
     /// <summary>
@@ -128,7 +127,7 @@ internal sealed class NodeLeader
         {
             Pause.BeginUnlessBegun();
             var what = status.State == NodeState.Crashed ? "PostgreSQL ended" : "a process of PostgreSQL crashed";
-            await KillAndReleaseAsync($"{what}: {status.Evidence}", cancellationToken).ConfigureAwait(false);
+            await KillAndReleaseAsync($"{what}: {status.Evidence}", cancellationToken);
         }
 
         return isClear;
@@ -153,7 +152,7 @@ internal sealed class NodeLeader
         var timeout = _node.Config.Failover.RestartTimeout;
         try
         {
-            return await (_start = StartAsync(null, CancellationToken.None)).WaitAsync(timeout, _node.Time).ConfigureAwait(false);
+            return await (_start = StartAsync(null, CancellationToken.None)).WaitAsync(timeout, _node.Time);
         }
         catch (TimeoutException)
         {
@@ -174,12 +173,12 @@ internal sealed class NodeLeader
         try
         {
             // A start that has not yet created its postmaster would otherwise do so after the stop.
-            await Task.WhenAny(start).WaitAsync(budget.Token).ConfigureAwait(false);
-            await _node.Server.StopAsync(ShutdownMode.Fast, budget.Token).ConfigureAwait(false);
+            await Task.WhenAny(start).WaitAsync(budget.Token);
+            await _node.Server.StopAsync(ShutdownMode.Fast, budget.Token);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
-            await KillAsync().ConfigureAwait(false);
+            await KillAsync();
             how = "killed, because it did not stop in time";
         }
 
@@ -188,8 +187,8 @@ internal sealed class NodeLeader
         {
             if (term is null || _node.Lease.Term == term)
             {
-                await _node.MarkDeposedAsync().ConfigureAwait(false);
-                await _node.Lease.ReleaseAsync(why, CancellationToken.None).ConfigureAwait(false);
+                await _node.MarkDeposedAsync();
+                await _node.Lease.ReleaseAsync(why, CancellationToken.None);
             }
         }
         catch (PgClusterException e)
@@ -219,14 +218,14 @@ internal sealed class NodeLeader
     /// </summary>
     public async Task PublishAsync(PostgresStatus status, CancellationToken cancellationToken)
     {
-        var entry = await _node.Store.GetAsync(StoreKeys.Operation, cancellationToken).ConfigureAwait(false);
+        var entry = await _node.Store.GetAsync(StoreKeys.Operation, cancellationToken);
         var commit = await _node.Store.CommitAsync(
             [StoreCondition.Unchanged(StoreKeys.Operation, entry)],
             [
                 new StoreOperation.Put(_node.Keys.Primary, _node.Address),
                 _node.Report.Put(_node.Describe(status)),
             ],
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
         if (!commit.Succeeded)
         {
             throw new PgClusterException(Reason.PlanStale, "an operation was announced while the primary was being published; trying again");
@@ -240,11 +239,11 @@ internal sealed class NodeLeader
     public async Task SpeakAsync(PostgresStatus status, SynchronousPolicyRecord? recorded, CancellationToken cancellationToken)
     {
         (_lastAsPrimary, _lastPolicy) = (status, recorded);
-        await Pause.EndIfServingAsync(status, cancellationToken).ConfigureAwait(false);
+        await Pause.EndIfServingAsync(status, cancellationToken);
         var step = _synchronous.Look(status, recorded);
         StoreOperation[] operations = [.. step.Record is { } policy ? [new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson())] : Array.Empty<StoreOperation>(), .. Identify(_node.Cluster, status)];
-        if (!await _node.Lease.SayAsync(said => Progress(said, status), operations, cancellationToken).ConfigureAwait(false)
-            || await _synchronous.EnforceAsync(step, cancellationToken).ConfigureAwait(false))
+        if (!await _node.Lease.SayAsync(said => Progress(said, status), operations, cancellationToken)
+            || await _synchronous.EnforceAsync(step, cancellationToken))
         {
             _node.Wake();
         }
@@ -269,11 +268,11 @@ internal sealed class NodeLeader
     {
         // An agent that has not seen the server run cannot know what has happened to its disk.
         var objection = _lastAsPrimary is null || storeWentBack
-            ? await _startCheck.CompareWithPeersAsync(situation.Server, situation.LastLeader, cancellationToken).ConfigureAwait(false)
-            : await _startCheck.CompareWithStoreAsync(situation.Server, situation.LastLeader, cancellationToken).ConfigureAwait(false);
+            ? await _startCheck.CompareWithPeersAsync(situation.Server, situation.LastLeader, cancellationToken)
+            : await _startCheck.CompareWithStoreAsync(situation.Server, situation.LastLeader, cancellationToken);
         if (objection is not null)
         {
-            await KillAndReleaseAsync(objection, cancellationToken).ConfigureAwait(false);
+            await KillAndReleaseAsync(objection, cancellationToken);
         }
 
         return objection is not null;
@@ -295,14 +294,14 @@ internal sealed class NodeLeader
                 end.Cancel();
                 return start;
             };
-            await start.ConfigureAwait(false);
+            await start;
             _node.Intend(i => i.Started());
             if (recovery is not null)
             {
                 _node.History.Add(_node.History.Describe("recover", recovery, began) with { OldPrimary = _node.Self.Name, NewPrimary = _node.Self.Name });
             }
 
-            await Pause.EndAsync(cancellationToken).ConfigureAwait(false);
+            await Pause.EndAsync(cancellationToken);
             return null;
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException or IOException or UnauthorizedAccessException)
@@ -310,8 +309,8 @@ internal sealed class NodeLeader
             // An agent that ends leaves the server to its successor, and a step-down that is under way stops it.
             if (!cancellationToken.IsCancellationRequested && !end.IsCancellationRequested)
             {
-                await StepDownAsync($"PostgreSQL did not come back in place: {e.Message}").ConfigureAwait(false);
-                await Pause.EndAsync(cancellationToken).ConfigureAwait(false);
+                await StepDownAsync($"PostgreSQL did not come back in place: {e.Message}");
+                await Pause.EndAsync(cancellationToken);
             }
 
             return e.Message;
@@ -325,10 +324,10 @@ internal sealed class NodeLeader
     private async Task KillAndReleaseAsync(string why, CancellationToken cancellationToken)
     {
         // Backends outlive their postmaster for a moment, and may commit in it.
-        await KillAsync().ConfigureAwait(false);
-        await _node.MarkDeposedAsync().ConfigureAwait(false);
+        await KillAsync();
+        await _node.MarkDeposedAsync();
         _node.LeaderlessSince = _node.Time.GetTimestamp();
-        await _node.Lease.ReleaseAsync(why, cancellationToken).ConfigureAwait(false);
+        await _node.Lease.ReleaseAsync(why, cancellationToken);
     }
 
     /// <summary>A killed process that waits for a hung disk does not exit, but it never runs again either.</summary>
@@ -337,7 +336,7 @@ internal sealed class NodeLeader
         using var budget = new CancellationTokenSource(StopBudget, _node.Time);
         try
         {
-            await _node.Server.KillAsync(budget.Token).ConfigureAwait(false);
+            await _node.Server.KillAsync(budget.Token);
         }
         catch (OperationCanceledException)
         {

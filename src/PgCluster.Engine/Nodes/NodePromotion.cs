@@ -40,8 +40,8 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         {
             if (ElectionDelay.WaitOf(_node.Self.Name, _node.LastSaidByLeader?.Postgres) is { Ticks: > 0 } wait)
             {
-                await Task.Delay(wait, _node.Time, cancellationToken).ConfigureAwait(false);
-                state = await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(wait, _node.Time, cancellationToken);
+                state = await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken);
             }
 
             var began = _node.Time.GetUtcNow();
@@ -54,35 +54,35 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
             }
 
             var lease = _node.Lease.AskEarly(cancellationToken);
-            await using var unclaimed = lease.ConfigureAwait(false);
+            await using var unclaimed = lease;
             var verdict = await ballot.VoteAsync(
-                _node.Config, (node, token) => node.Name == _node.Self.Name ? VoteAsync(token) : _node.Peers.Node(node.Name).VoteAsync(token), null, _node.IsHealthy, _node.Time, cancellationToken).ConfigureAwait(false);
+                _node.Config, (node, token) => node.Name == _node.Self.Name ? VoteAsync(token) : _node.Peers.Node(node.Name).VoteAsync(token), null, _node.IsHealthy, _node.Time, cancellationToken);
             if (verdict.Winner != _node.Self.Name)
             {
                 NodeLog.Election(_node.Logger, verdict.Winner ?? "nobody", verdict.Evidence, string.Join("; ", verdict.Candidates.Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}")));
                 if (verdict.Winner is null)
                 {
-                    await ReportAsync(lost, verdict, (began, clock), cancellationToken).ConfigureAwait(false);
+                    await ReportAsync(lost, verdict, (began, clock), cancellationToken);
                 }
 
                 // The winner needs a moment, and asking again and again would only cost it time.
-                await Task.Delay(BetweenElections, _node.Time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(BetweenElections, _node.Time, cancellationToken);
                 return;
             }
 
             if (verdict.Source is { } source)
             {
                 // The next round holds another election, in which this node has the most WAL.
-                await new WalFetch(_node).RunAsync(source.Name, source.Vote!, cancellationToken).ConfigureAwait(false);
+                await new WalFetch(_node).RunAsync(source.Name, source.Vote!, cancellationToken);
                 return;
             }
 
             var takeover = new ElectedPromotion(_node.Contacts, _node.Config, _node.Time, _node.Self, began, clock);
-            if (await takeover.RunAsync(ballot, decided => TakeAndPromoteAsync(ballot, decided, lease)).ConfigureAwait(false) is { } report)
+            if (await takeover.RunAsync(ballot, decided => TakeAndPromoteAsync(ballot, decided, lease)) is { } report)
             {
                 NodeLog.TakenOver(_node.Logger, lost.Node, lost.Left ?? "its lease ended", report.DurationSeconds * 1000);
                 _node.History.Add(report);
-                await _node.History.WriteAsync(cancellationToken).ConfigureAwait(false);
+                await _node.History.WriteAsync(cancellationToken);
             }
         }
         catch (PgClusterException e)
@@ -103,18 +103,18 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
             var leader = ballot.State[StoreKeys.Leader];
             if (ballot.State.Leader is { } silent && _node.Silence.UntilOver(silent, ballot.LastLeader, ballot.State.Heartbeat) is { } left)
             {
-                await Task.Delay(left, _node.Time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(left, _node.Time, cancellationToken);
 
                 // The store may have ended its lease meanwhile: its key is gone then, which is as good.
-                leader = await _node.Store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false) is null ? null : leader;
+                leader = await _node.Store.GetAsync(StoreKeys.Leader, cancellationToken) is null ? null : leader;
             }
 
-            using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
-            var before = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
+            using var gate = await _node.EnterAsync(cancellationToken);
+            var before = await _node.Server.ProbeAsync(cancellationToken);
             return CommitQuorum.IsStandby(before)
                 && await TakeOverAsync(ballot, leader, decided with { Timeline = before.Timeline + 1 }, before, WalPosition.Of(before),
-                    ballot.State.Unchanged(StoreKeys.LeaderHeartbeat), lease, cancellationToken).ConfigureAwait(false)
-                ? await PromoteAndPublishAsync(decided, before).ConfigureAwait(false)
+                    ballot.State.Unchanged(StoreKeys.LeaderHeartbeat), lease, cancellationToken)
+                ? await PromoteAndPublishAsync(decided, before)
                 : null;
         }
     }
@@ -125,7 +125,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         if (_reportedAbout != lost.Term && _node.LeaderlessSince != 0 && _node.Time.GetElapsedTime(_node.LeaderlessSince) > CrashRule.ChanceForOthers(_node.Config))
         {
             var why = $"nobody leads since {lost.Left ?? $"the lease of {lost.Node} ended"}, and nobody may take over: {verdict.Evidence}";
-            await OperationHistory.AddOnceAsync(_node.Store, _node.History.Describe("election", why, lost.Node, verdict, began), lost.Term, cancellationToken).ConfigureAwait(false);
+            await OperationHistory.AddOnceAsync(_node.Store, _node.History.Describe("election", why, lost.Node, verdict, began), lost.Term, cancellationToken);
             _reportedAbout = lost.Term;
         }
     }
@@ -141,17 +141,17 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
     /// <summary>See <see cref="INodeAgent.VoteAsync"/>.</summary>
     public async Task<NodeReport> VoteAsync(CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
+        using var gate = await _node.EnterAsync(cancellationToken);
         var probe = _node.Server.ProbeAsync(cancellationToken);
         var read = ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken);
-        await Task.WhenAll(probe, read).ConfigureAwait(false);
-        var state = await read.ConfigureAwait(false);
-        if (state[StoreKeys.Leader] is not null && !await HasBeenKilledAsync(state.Leader, cancellationToken).ConfigureAwait(false))
+        await Task.WhenAll(probe, read);
+        var state = await read;
+        if (state[StoreKeys.Leader] is not null && !await HasBeenKilledAsync(state.Leader, cancellationToken))
         {
             throw new PgClusterException(Reason.PlanStale, $"there is a leader: {state.Leader?.Node}") { Target = _node.Self.Name };
         }
 
-        var status = await probe.ConfigureAwait(false);
+        var status = await probe;
         if (status is { Role: NodeRole.Standby, State: NodeState.Running } && state.LastLeader is { MayStillRun: true } last)
         {
             throw new PgClusterException(Reason.PlanStale, $"{last.Node} led without a guard, may still run, and this standby streams: it is not taken off for a vote") { Target = _node.Self.Name };
@@ -162,8 +162,8 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         _node.RefuseUnlessOurs(status);
         if (status is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
         {
-            await _node.Server.DetachFromUpstreamAsync(ReplayBudget, cancellationToken).ConfigureAwait(false);
-            status = await _node.Server.ProbeAsync(cancellationToken).ConfigureAwait(false);
+            await _node.Server.DetachFromUpstreamAsync(ReplayBudget, cancellationToken);
+            status = await _node.Server.ProbeAsync(cancellationToken);
         }
 
         _node.Status = status;
@@ -179,7 +179,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
     {
         try
         {
-            using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
+            using var gate = await _node.EnterAsync(cancellationToken);
             if (_node.Status is not { Role: NodeRole.Standby, State: NodeState.NotStreaming } status)
             {
                 if (told is not null && told != _node.Self.Name
@@ -192,10 +192,10 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
             }
 
             // Read here, and not taken from what was told: the news of a leader that was voted against since may come late.
-            if (await _node.Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false) is { } leader && leader.Node != _node.Self.Name && leader.Term != _votedAgainst)
+            if (await _node.Store.GetLeaderAsync(cancellationToken) is { } leader && leader.Node != _node.Self.Name && leader.Term != _votedAgainst)
             {
                 _node.RefuseUnlessOurs(status);
-                await _node.Server.FollowAsync(_node.UpstreamOf(leader.Node), cancellationToken).ConfigureAwait(false);
+                await _node.Server.FollowAsync(_node.UpstreamOf(leader.Node), cancellationToken);
                 _node.PutRoundsOff(UntilPromotedAndServing);
             }
         }
@@ -213,7 +213,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
     private async Task<bool> HasBeenKilledAsync(LeaderRecord? leader, CancellationToken cancellationToken)
     {
         // Read anew: during a slow probe the leader may have sent heartbeats.
-        var now = await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken).ConfigureAwait(false);
+        var now = await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken);
         return leader is not null && _node.Silence.UntilKilled(leader, now.LastLeader, now.Heartbeat) == TimeSpan.Zero;
     }
 
@@ -223,10 +223,10 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         var decided = situation.Decision is { State: DecisionState.Promoted } decision && decision.Target == _node.Self.Name
             ? decision
             : new OperationDecision(Guid.CreateVersion7(_node.Time.GetUtcNow()).ToString("n"), DecisionState.Promoted, situation.LastLeader?.Node, _node.Self.Name);
-        if (_node.Lease.IsHeld || await _leader.LeadAsync(situation.Server with { Timeline = situation.Server.Timeline + 1 }, cancellationToken).ConfigureAwait(false))
+        if (_node.Lease.IsHeld || await _leader.LeadAsync(situation.Server with { Timeline = situation.Server.Timeline + 1 }, cancellationToken))
         {
             var began = _node.History.Now;
-            var promotion = await PromoteAndPublishAsync(decided, situation.Server).ConfigureAwait(false);
+            var promotion = await PromoteAndPublishAsync(decided, situation.Server);
             if (situation.Leader is { } before && before.Term != _node.Lease.Term)
             {
                 // Nor did that agent live to let the clients go on. Beside the looks: a pooler may be gone.
@@ -251,13 +251,13 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
     public async Task<OperationDecision> DecideForSelfAsync(OperationToken operation, PostgresStatus before, CancellationToken cancellationToken)
     {
         var lease = _node.Lease.AskEarly(cancellationToken);
-        await using var unclaimed = lease.ConfigureAwait(false);
+        await using var unclaimed = lease;
 
         // The caller's probe may be from before the old primary's last WAL, and the position of the fork goes on record.
         var probe = _node.Server.ProbeAsync(cancellationToken);
         var read = ElectionBallot.ReadAsync(_node.Store, _node.Config, cancellationToken);
-        await Task.WhenAll(probe, read).ConfigureAwait(false);
-        var (current, ballot) = (await probe.ConfigureAwait(false), await read.ConfigureAwait(false));
+        await Task.WhenAll(probe, read);
+        var (current, ballot) = (await probe, await read);
         if (ballot.State.Operation is not { } running || running.Id != operation.Id)
         {
             throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} is no longer the cluster's current one") { Target = _node.Self.Name };
@@ -284,7 +284,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         var decided = running with { State = DecisionState.Promoted, Timeline = before.Timeline + 1 };
         return await TakeOverAsync(
             ballot, ballot.State[StoreKeys.Leader], decided, before, CommitQuorum.IsStandby(current) ? WalPosition.Of(current) : null,
-            new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision), lease, cancellationToken).ConfigureAwait(false)
+            new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision), lease, cancellationToken)
             ? decided
             : throw new PgClusterException(Reason.LockLost, $"operation {operation.Id} may not be decided by this caller any more: the lock is not its own");
     }
@@ -296,14 +296,14 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         EarlyLease lease, CancellationToken cancellationToken)
     {
         // The earlier policies stay on record for standbys that have yet to reach the fork.
-        var own = await synchronous.PrepareAsync(before, ballot, cancellationToken).ConfigureAwait(false);
+        var own = await synchronous.PrepareAsync(before, ballot, cancellationToken);
         var earlier = ballot.State.Synchronous ?? SynchronousList.None.Of(ballot.LastLeader?.Node ?? "", 0);
         var policy = own.Of(_node.Self.Name, decided.Timeline).Before(fork is null ? earlier : earlier.EndedAt(fork));
         return await _node.Lease.TakeAsync(
             leader, LastLeader.Promoted(_node.Self.Name, decided.Timeline, fork?.Lsn ?? before.Lsn, ballot.LastLeader),
             [.. ballot.Unchanged, condition],
             [new StoreOperation.Put(StoreKeys.Operation, decided.ToJson()), new StoreOperation.Put(StoreKeys.Synchronous, policy.ToJson()), .. _leader.Identify(ballot.State.Cluster, before)],
-            lease, cancellationToken).ConfigureAwait(false);
+            lease, cancellationToken);
     }
 
     /// <summary>Promotes the server and publishes it; only as the leader.</summary>
@@ -313,12 +313,12 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         int timeline;
         try
         {
-            timeline = await _node.Server.PromoteAsync(_node.Lease.Token).ConfigureAwait(false);
+            timeline = await _node.Server.PromoteAsync(_node.Lease.Token);
         }
         catch (PgClusterException e)
         {
             // Half promoted is as good as promoted: it must not run when somebody else leads.
-            await _leader.StepDownAsync($"it could not be promoted: {e.Message}").ConfigureAwait(false);
+            await _leader.StepDownAsync($"it could not be promoted: {e.Message}");
             throw;
         }
 
@@ -334,7 +334,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
                 _node.Report.Put(_node.Describe(now)),
                 new StoreOperation.Put(StoreKeys.Operation, (decided with { Timeline = timeline }).ToJson()),
             ],
-            CancellationToken.None).ConfigureAwait(false);
+            CancellationToken.None);
         NodeLog.Published(_node.Logger, _node.Address, published.Revision);
         NodeLog.Promoted(_node.Logger, decided.Id, timeline, promoted.TotalMilliseconds);
         _node.PutRoundsOff(UntilServing);

@@ -34,7 +34,7 @@ internal sealed class NodeRejoin(NodeContext node)
         var leader = node.LeaderOf(situation);
         var rules = node.Config.Rejoin;
         var plan = RejoinRule.DecideForAgent(
-            await node.Server.InspectAsync(leader, cancellationToken).ConfigureAwait(false),
+            await node.Server.InspectAsync(leader, cancellationToken),
             new RejoinOptions { AllowRewind = rules.Rewind, AllowClone = rules.BaseBackup, KeepCopy = rules.KeepCopy },
             _streamedIn == situation.Leader.Term ? int.MaxValue : situation.LastLeader?.ReplacedTimeline ?? 0,
             node.HasRewrittenWal);
@@ -57,7 +57,7 @@ internal sealed class NodeRejoin(NodeContext node)
         RejoinOutcome outcome;
         try
         {
-            outcome = await BringBackAsync(plan, leader, rules.BaseBackup, situation.Server.Data != DataDirectoryState.Empty, cancellationToken).ConfigureAwait(false);
+            outcome = await BringBackAsync(plan, leader, rules.BaseBackup, situation.Server.Data != DataDirectoryState.Empty, cancellationToken);
         }
         catch (PgClusterException e) when (e.Reason != Reason.PlanStale)
         {
@@ -77,10 +77,10 @@ internal sealed class NodeRejoin(NodeContext node)
     /// <summary>What <see cref="RejoinRule"/> decides by, and what a new copy would bring over where the upstream says so.</summary>
     public async Task<RejoinInspection> InspectAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        var situation = await node.Server.InspectAsync(upstream, cancellationToken).ConfigureAwait(false);
+        var situation = await node.Server.InspectAsync(upstream, cancellationToken);
         try
         {
-            return new RejoinInspection(situation, await node.Server.GetCopySizeAsync(upstream, cancellationToken).ConfigureAwait(false));
+            return new RejoinInspection(situation, await node.Server.GetCopySizeAsync(upstream, cancellationToken));
         }
         catch (PgClusterException)
         {
@@ -97,11 +97,11 @@ internal sealed class NodeRejoin(NodeContext node)
             throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name} leads by now") { Target = node.Self.Name };
         }
 
-        var situation = await node.Server.InspectAsync(upstream, cancellationToken).ConfigureAwait(false);
+        var situation = await node.Server.InspectAsync(upstream, cancellationToken);
         var plan = RejoinRule.Decide(situation, order.Options);
         return order.Against(plan) is { } against
             ? throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name}: {against}") { Target = node.Self.Name }
-            : await BringBackAsync(plan, upstream, order.MayClone, situation.Node.HasData, cancellationToken).ConfigureAwait(false);
+            : await BringBackAsync(plan, upstream, order.MayClone, situation.Node.HasData, cancellationToken);
     }
 
     private async Task<RejoinOutcome> BringBackAsync(RejoinPlan plan, UpstreamAddress leader, bool mayClone, bool hasData, CancellationToken cancellationToken)
@@ -111,10 +111,10 @@ internal sealed class NodeRejoin(NodeContext node)
         {
             // Whatever becomes of this: a later look may go on with it.
             node.Intend(i => i.Stop());
-            await node.Server.StopAsync(ShutdownMode.Fast, cancellationToken).ConfigureAwait(false);
+            await node.Server.StopAsync(ShutdownMode.Fast, cancellationToken);
         }
 
-        var outcome = await ComeBackUnlessReplacedAsync(plan, leader, mayClone, cancellationToken).ConfigureAwait(false);
+        var outcome = await ComeBackUnlessReplacedAsync(plan, leader, mayClone, cancellationToken);
         _pause.End();
         node.LastFailure = null;
         node.HasRewrittenWal = false;
@@ -130,12 +130,12 @@ internal sealed class NodeRejoin(NodeContext node)
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var work = ComeBackAsync(plan, leader, mayClone, end.Token);
         var replaced = UntilAnotherLeadsAsync(leader.Name, end.Token);
-        await Task.WhenAny(work, replaced).ConfigureAwait(false);
-        await end.CancelAsync().ConfigureAwait(false);
-        var successor = await replaced.ConfigureAwait(false);
+        await Task.WhenAny(work, replaced);
+        await end.CancelAsync();
+        var successor = await replaced;
         try
         {
-            return await work.ConfigureAwait(false);
+            return await work;
         }
         catch (OperationCanceledException) when (successor is not null)
         {
@@ -150,8 +150,8 @@ internal sealed class NodeRejoin(NodeContext node)
         {
             try
             {
-                await Task.Delay(node.Config.Agent.ProbeInterval, node.Time, cancellationToken).ConfigureAwait(false);
-                if (await node.Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false) is { } leader && leader.Node != source)
+                await Task.Delay(node.Config.Agent.ProbeInterval, node.Time, cancellationToken);
+                if (await node.Store.GetLeaderAsync(cancellationToken) is { } leader && leader.Node != source)
                 {
                     return leader.Node;
                 }
@@ -173,8 +173,8 @@ internal sealed class NodeRejoin(NodeContext node)
         {
             try
             {
-                var rewound = await node.Server.RewindAsync(leader, plan.KeepCopy, cancellationToken).ConfigureAwait(false);
-                await node.Server.FollowAsync(leader, cancellationToken).ConfigureAwait(false);
+                var rewound = await node.Server.RewindAsync(leader, plan.KeepCopy, cancellationToken);
+                await node.Server.FollowAsync(leader, cancellationToken);
                 return new RejoinOutcome(RejoinMethod.Rewind, rewound.KeptDirectory);
             }
             catch (PgClusterException e) when (mayClone)
@@ -182,17 +182,17 @@ internal sealed class NodeRejoin(NodeContext node)
                 NodeLog.RewindFailed(node.Logger, e.Message);
 
                 // It may have come as far as to start.
-                await node.Server.StopAsync(ShutdownMode.Fast, cancellationToken).ConfigureAwait(false);
+                await node.Server.StopAsync(ShutdownMode.Fast, cancellationToken);
             }
         }
 
         if (plan.Method == RejoinMethod.Follow)
         {
-            await node.Server.FollowAsync(leader, cancellationToken).ConfigureAwait(false);
+            await node.Server.FollowAsync(leader, cancellationToken);
             return new RejoinOutcome(RejoinMethod.Follow, null);
         }
 
-        var cloned = await node.Server.CloneAsync(leader, plan.KeepCopy, null, cancellationToken).ConfigureAwait(false);
+        var cloned = await node.Server.CloneAsync(leader, plan.KeepCopy, null, cancellationToken);
         return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory);
     }
 

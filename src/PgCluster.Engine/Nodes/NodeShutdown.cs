@@ -14,8 +14,8 @@ internal sealed class NodeShutdown(NodeContext node, NodeLeader leader)
             leader.Pause.Begin(term);
         }
 
-        await FastShutdown.OrImmediateAsync(node, node.Config.Failover.MigrateTimeout).ConfigureAwait(false);
-        await node.MarkDeposedAsync().ConfigureAwait(false);
-        await node.Lease.ReleaseAsync(why, CancellationToken.None).ConfigureAwait(false);
+        await FastShutdown.OrImmediateAsync(node, node.Config.Failover.MigrateTimeout);
+        await node.MarkDeposedAsync();
+        await node.Lease.ReleaseAsync(why, CancellationToken.None);
     }
 }

@@ -49,7 +49,7 @@ internal sealed class NodeSlots
             .ToDictionary(s => s.Name, s => _idleSince.GetValueOrDefault(s.Name, now), StringComparer.Ordinal);
         var mayAdvance = _advancedAt == 0 || _node.Time.GetElapsedTime(_advancedAt) > BetweenAdvances;
         _advancedAt = mayAdvance ? now : _advancedAt;
-        await RunAsync(Tasks(server, leaderSlots, kept, mayAdvance, cancellationToken)).ConfigureAwait(false);
+        await RunAsync(Tasks(server, leaderSlots, kept, mayAdvance, cancellationToken));
     }
 
     private IEnumerable<Func<Task>> Tasks(
@@ -98,7 +98,7 @@ internal sealed class NodeSlots
         {
             try
             {
-                await task().ConfigureAwait(false);
+                await task();
             }
             catch (PgClusterException e)
             {
@@ -120,7 +120,7 @@ internal sealed class NodeSlots
 
     private async Task ChangeAsync(SlotChange change, CancellationToken cancellationToken)
     {
-        switch (await _node.Server.ChangeSlotAsync(change, cancellationToken).ConfigureAwait(false) ? change : null)
+        switch (await _node.Server.ChangeSlotAsync(change, cancellationToken) ? change : null)
         {
             case SlotChange.Create:
                 SlotLog.Created(_node.Logger, change.Slot);
@@ -144,7 +144,7 @@ internal sealed class NodeSlots
     private async Task KeepLogicalAsync(PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, CancellationToken cancellationToken)
     {
         if (server.Role == NodeRole.Standby && server.Slots.Any(s => s is { Logical: true, Synced: false })
-            && await _node.Server.DropFormerSlotsAsync(cancellationToken).ConfigureAwait(false) is { Count: > 0 } dropped)
+            && await _node.Server.DropFormerSlotsAsync(cancellationToken) is { Count: > 0 } dropped)
         {
             NodeLog.FormerSlotsDropped(_node.Logger, string.Join(", ", dropped));
         }
@@ -152,7 +152,7 @@ internal sealed class NodeSlots
         if (LogicalSlots.MissingSettings(_node.Config, server, leaderSlots) is { Count: > 0 } missing)
         {
             NodeLog.ReplicationSettings(_node.Logger, string.Join(", ", missing.Select(s => $"{s.Key} = '{s.Value}'")));
-            await _node.Server.SetAsync(missing, cancellationToken).ConfigureAwait(false);
+            await _node.Server.SetAsync(missing, cancellationToken);
         }
 
         if (leaderSlots is null && _marking.IsCompleted
@@ -168,7 +168,7 @@ internal sealed class NodeSlots
     {
         try
         {
-            await _node.Server.MarkLogicalSlotAsync(slot, cancellationToken).ConfigureAwait(false);
+            await _node.Server.MarkLogicalSlotAsync(slot, cancellationToken);
             NodeLog.SlotMarked(_node.Logger, slot);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)

@@ -121,7 +121,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             // As they come: a round hears them late.
             TrackAsync(StoreKeys.LeaderHeartbeat, false, seen => _node.Silence.Heard(seen.After?.ModRevision ?? 0), token),
             WatchProcessAsync(token), _node.Contacts.RunAsync(token), _roles.RunAsync(token), new ArchiveLoop(_node).RunAsync(token));
-        await RunRoundsAsync(token).ConfigureAwait(false);
+        await RunRoundsAsync(token);
         await Task.WhenAll(watching, Commands.UntilSettledAsync(), _election, _following, _leader.SteppingDown, _node.Guard.Ensuring).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
@@ -133,7 +133,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     {
         while (!_hasActed || !_node.Lease.CanBeRelieved || _node.Intent.StoppedFor is not null || !_election.IsCompleted || !_leader.SteppingDown.IsCompleted)
         {
-            await Task.Delay(BetweenLooks, _node.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, _node.Time, cancellationToken);
         }
     }
 
@@ -146,10 +146,10 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     /// <summary>Withdraws the node's report from the store. The server stays as it is, and for the rest of its lease a leader stays the leader.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _stopping.CancelAsync();
         await Task.WhenAll(Commands.ReturnTimer, _election, _following, _leader.SteppingDown).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await _node.Lease.DisposeAsync().ConfigureAwait(false);
-        await _node.Report.DisposeAsync().ConfigureAwait(false);
+        await _node.Lease.DisposeAsync();
+        await _node.Report.DisposeAsync();
         _stopping.Dispose();
         _roles.Dispose();
         _node.Dispose();
@@ -158,10 +158,10 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     private protected override async Task ReconcileAsync(CancellationToken cancellationToken)
     {
         var began = _node.Intent;
-        if (await TryRoundAsync(began.Starting, cancellationToken).ConfigureAwait(false))
+        if (await TryRoundAsync(began.Starting, cancellationToken))
         {
             _node.Intend(i => i.CompleteRound(began));
-            await _node.History.WriteAsync(cancellationToken).ConfigureAwait(false);
+            await _node.History.WriteAsync(cancellationToken);
         }
     }
 
@@ -171,13 +171,13 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         var asked = false;
         try
         {
-            using var gate = await _node.EnterRoundAsync(cancellationToken).ConfigureAwait(false);
-            if (Interlocked.Exchange(ref _hasLeaderLeft, false) && await ElectAtOnceAsync(cancellationToken).ConfigureAwait(false))
+            using var gate = await _node.EnterRoundAsync(cancellationToken);
+            if (Interlocked.Exchange(ref _hasLeaderLeft, false) && await ElectAtOnceAsync(cancellationToken))
             {
                 return false;
             }
 
-            var status = await _node.ProbeAsync(cancellationToken).ConfigureAwait(false);
+            var status = await _node.ProbeAsync(cancellationToken);
             _node.LastFailure = status.State == NodeState.Running ? null : _node.LastFailure;
             _node.FoundRunning ??= status.PostmasterPid != 0;
 
@@ -189,11 +189,11 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
             if (_node.Intent.StoppedFor is not null)
             {
-                await _node.Report.PutAsync(_node.Describe(status), cancellationToken).ConfigureAwait(false);
+                await _node.Report.PutAsync(_node.Describe(status), cancellationToken);
                 return true;
             }
 
-            if (await _leader.ReleaseAtOnceAsync(status, cancellationToken).ConfigureAwait(false))
+            if (await _leader.ReleaseAtOnceAsync(status, cancellationToken))
             {
                 _node.Wake();
                 return true;
@@ -204,8 +204,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             var look = _situation.ReadAsync(status, cancellationToken);
             await Task.WhenAll(refresh, look).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             asked = refresh.IsCompletedSuccessfully;
-            await refresh.ConfigureAwait(false);
-            var situation = await look.ConfigureAwait(false);
+            await refresh;
+            var situation = await look;
             var action = NodeRule.Decide(situation);
             if (action is not (NodeAction.Wait or NodeAction.LeaveAlone) && status.Data != DataDirectoryState.Empty)
             {
@@ -213,13 +213,13 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 _node.Guard.Ensure(cancellationToken);
             }
 
-            if (!await MarkIfDeposedAsync(situation, action, cancellationToken).ConfigureAwait(false))
+            if (!await MarkIfDeposedAsync(situation, action, cancellationToken))
             {
                 _node.Wake();
                 return false;
             }
 
-            await ActAsync(action, situation, cancellationToken).ConfigureAwait(false);
+            await ActAsync(action, situation, cancellationToken);
             _hasActed = true;
             return action != NodeAction.Wait;
         }
@@ -233,7 +233,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             Failed(e);
             if (starting && !asked)
             {
-                await StartStandbyAsync(cancellationToken).ConfigureAwait(false);
+                await StartStandbyAsync(cancellationToken);
             }
 
             return false;
@@ -250,8 +250,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         }
 
         _isMarkedDeposed = true;
-        await _node.MarkDeposedAsync().ConfigureAwait(false);
-        return (await _node.ProbeAsync(cancellationToken).ConfigureAwait(false)).PostmasterPid == 0;
+        await _node.MarkDeposedAsync();
+        return (await _node.ProbeAsync(cancellationToken)).PostmasterPid == 0;
     }
 
     /// <summary>Right after the leader has left, by the last probe and without a report: clients wait, and a vote probes anew. False when it takes a whole round to decide.</summary>
@@ -262,13 +262,13 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             return false;
         }
 
-        var situation = await _situation.ReadAsync(status, cancellationToken).ConfigureAwait(false);
+        var situation = await _situation.ReadAsync(status, cancellationToken);
         if (NodeRule.Decide(situation) != NodeAction.Elect)
         {
             return false;
         }
 
-        await ActAsync(NodeAction.Elect, situation, cancellationToken).ConfigureAwait(false);
+        await ActAsync(NodeAction.Elect, situation, cancellationToken);
         return true;
     }
 
@@ -283,8 +283,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
         try
         {
-            using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
-            await StartWithinTimeoutAsync(cancellationToken).ConfigureAwait(false);
+            using var gate = await _node.EnterAsync(cancellationToken);
+            await StartWithinTimeoutAsync(cancellationToken);
         }
         catch (PgClusterException e)
         {
@@ -298,7 +298,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         using var limit = new TimeLimit(_node.Config.Failover.RestartTimeout, _node.Time, cancellationToken);
         try
         {
-            await _node.Server.StartAsync(limit.Token).ConfigureAwait(false);
+            await _node.Server.StartAsync(limit.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -322,28 +322,28 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         {
             case NodeAction.Start:
                 NodeLog.StartingServer(_node.Logger, situation.Server.Role);
-                await StartWithinTimeoutAsync(cancellationToken).ConfigureAwait(false);
+                await StartWithinTimeoutAsync(cancellationToken);
                 _node.Intend(i => i.Started());
                 _node.Wake();
                 break;
             case NodeAction.Lead:
-                await LeadAsync(situation, cancellationToken).ConfigureAwait(false);
+                await LeadAsync(situation, cancellationToken);
                 break;
             case NodeAction.LeadAgain:
-                await _leader.LeadAgainAsync(situation, cancellationToken).ConfigureAwait(false);
+                await _leader.LeadAgainAsync(situation, cancellationToken);
                 break;
             case NodeAction.StartRestore:
-                await _leader.StartInRoundAsync(null, cancellationToken).ConfigureAwait(false);
+                await _leader.StartInRoundAsync(null, cancellationToken);
                 break;
             case NodeAction.Recover:
-                await _leader.RecoverAsync(situation, cancellationToken).ConfigureAwait(false);
+                await _leader.RecoverAsync(situation, cancellationToken);
                 break;
             case NodeAction.ReleaseLeadership:
                 await _node.Lease.ReleaseAsync(
-                    situation.Server.Role == NodeRole.Standby ? "PostgreSQL runs as a standby" : "PostgreSQL was stopped", cancellationToken).ConfigureAwait(false);
+                    situation.Server.Role == NodeRole.Standby ? "PostgreSQL runs as a standby" : "PostgreSQL was stopped", cancellationToken);
                 break;
             case NodeAction.FinishTakeover:
-                await _promotion.FinishAsync(situation, cancellationToken).ConfigureAwait(false);
+                await _promotion.FinishAsync(situation, cancellationToken);
                 break;
             case NodeAction.Elect:
                 if (_election.IsCompleted)
@@ -354,21 +354,21 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
                 break;
             case NodeAction.Advise:
-                await _advice.GiveAsync(situation, cancellationToken).ConfigureAwait(false);
+                await _advice.GiveAsync(situation, cancellationToken);
                 break;
             case NodeAction.Publish:
-                await _leader.PublishAsync(situation.Server, cancellationToken).ConfigureAwait(false);
+                await _leader.PublishAsync(situation.Server, cancellationToken);
                 break;
             case NodeAction.Follow:
                 var upstream = _node.LeaderOf(situation);
                 _rejoin.NoteStreaming(situation, upstream);
                 if (situation.Server.UpstreamAddress != NodeContext.TextOf(upstream) || (upstream.Slot is { } slot && slot != situation.Server.UpstreamSlot))
                 {
-                    await _node.Server.FollowAsync(upstream, cancellationToken).ConfigureAwait(false);
+                    await _node.Server.FollowAsync(upstream, cancellationToken);
                 }
                 else if (!_cleanedUp)
                 {
-                    await _node.Server.CleanUpAfterRejoinAsync(cancellationToken).ConfigureAwait(false);
+                    await _node.Server.CleanUpAfterRejoinAsync(cancellationToken);
                     _cleanedUp = true;
                 }
 
@@ -376,35 +376,35 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             case NodeAction.Rejoin:
                 // One that is given up leaves the old data directory beside the new one.
                 _cleanedUp = false;
-                await _rejoin.RunAsync(situation, cancellationToken).ConfigureAwait(false);
+                await _rejoin.RunAsync(situation, cancellationToken);
                 break;
             case NodeAction.Fence:
                 NodeLog.Fencing(_node.Logger, situation.Leader?.Node ?? situation.LastLeader?.Node ?? situation.Decision!.Target);
-                await _leader.StepDownAsync("another node leads").ConfigureAwait(false);
+                await _leader.StepDownAsync("another node leads");
                 break;
             case NodeAction.StopDeposed:
-                await _leader.StepDownAsync("another program started PostgreSQL after this node had lost the leadership").ConfigureAwait(false);
+                await _leader.StepDownAsync("another program started PostgreSQL after this node had lost the leadership");
                 break;
             case NodeAction.StepAside:
                 _fitness.SteppedAside();
-                await _leader.StepAsideAsync(situation).ConfigureAwait(false);
+                await _leader.StepAsideAsync(situation);
                 break;
             case NodeAction.FenceOutdated:
                 _node.HasRewrittenWal = true;
                 await _leader.StepDownAsync(
                     $"PostgreSQL runs at {WalPosition.Of(situation.Server)}, and had flushed up to {situation.LastLeader!.Flushed} before: "
-                    + "its data directory has gone back in time").ConfigureAwait(false);
+                    + "its data directory has gone back in time");
                 break;
             case NodeAction.Abandon:
                 var abandoned = await DecisionLog.DecideAsync(
-                    _node.Store, situation.Decision!.Id, DecisionState.Abandoned, 0, [], cancellationToken).ConfigureAwait(false);
+                    _node.Store, situation.Decision!.Id, DecisionState.Abandoned, 0, [], cancellationToken);
                 NodeLog.Settled(_node.Logger, abandoned.Id, abandoned.State, NodeAction.None);
                 break;
             case NodeAction.LeaveAlone:
                 Say(NodeLog.ForeignServer, _node.Describe(situation.Server).Postgres.Evidence);
 
                 // Nor may the guard end it, and whoever is of this cluster can lead.
-                await _node.Lease.ReleaseAsync("its server is of another cluster", cancellationToken).ConfigureAwait(false);
+                await _node.Lease.ReleaseAsync("its server is of another cluster", cancellationToken);
                 break;
             case NodeAction.Wait:
                 Say(NodeLog.Waiting, _node.WaitsFor!);
@@ -420,13 +420,13 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         // Taking the leadership has put a new policy on record: the next round, which comes at once, reads it.
         if (action != NodeAction.Lead && situation.Server is { Role: NodeRole.Primary, State: NodeState.Running } && situation.PublishedNode == _node.Self.Name && _node.Lease.IsHeld)
         {
-            await _leader.SpeakAsync(situation.Server, _situation.State!.Synchronous, cancellationToken).ConfigureAwait(false);
-            await _redirects.ReconcileAsync(_situation.State, cancellationToken).ConfigureAwait(false);
-            await _slots.ReconcileAsync(situation.Server, null, cancellationToken).ConfigureAwait(false);
+            await _leader.SpeakAsync(situation.Server, _situation.State!.Synchronous, cancellationToken);
+            await _redirects.ReconcileAsync(_situation.State, cancellationToken);
+            await _slots.ReconcileAsync(situation.Server, null, cancellationToken);
         }
         else if (action == NodeAction.Follow)
         {
-            await _slots.ReconcileAsync(situation.Server, situation.LeaderSlots, cancellationToken).ConfigureAwait(false);
+            await _slots.ReconcileAsync(situation.Server, situation.LeaderSlots, cancellationToken);
         }
     }
 
@@ -437,7 +437,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
     {
         // No longer than until the next look is due, which may find that another node leads.
         var ensured = _node.Guard.Ensuring;
-        await Task.WhenAny(ensured, Task.Delay(_node.Config.Agent.ProbeInterval, _node.Time, cancellationToken)).ConfigureAwait(false);
+        await Task.WhenAny(ensured, Task.Delay(_node.Config.Agent.ProbeInterval, _node.Time, cancellationToken));
         if (!ensured.IsCompleted)
         {
             throw new PgClusterException(Reason.StepTimeout, $"{_node.Self.Name} does not lead before its guard has started") { Target = _node.Self.Name };
@@ -445,10 +445,10 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
 
         if (_node.Guard.Obstacle is { } why && _node.Lease.Enforced && situation.LastLeader is { MayStillRun: false })
         {
-            await _leader.StepDownAsync($"it has no guard: {why}").ConfigureAwait(false);
+            await _leader.StepDownAsync($"it has no guard: {why}");
         }
-        else if (await HasSteppedDownSinceAsync(situation.Server, cancellationToken).ConfigureAwait(false)
-            || await _leader.LeadAsync(situation.Server, cancellationToken).ConfigureAwait(false))
+        else if (await HasSteppedDownSinceAsync(situation.Server, cancellationToken)
+            || await _leader.LeadAsync(situation.Server, cancellationToken))
         {
             _node.Wake();
         }
@@ -462,8 +462,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             return false;
         }
 
-        await _leader.SteppingDown.ConfigureAwait(false);
-        if (await _node.ProbeAsync(cancellationToken).ConfigureAwait(false) is { PostmasterPid: 0 } or { ShuttingDown: true })
+        await _leader.SteppingDown;
+        if (await _node.ProbeAsync(cancellationToken) is { PostmasterPid: 0 } or { ShuttingDown: true })
         {
             return true;
         }
@@ -509,7 +509,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 // In this order: what is waited for is never newer than what is held.
                 var exit = _node.Server.WaitForExitAsync(cancellationToken);
                 using var listeners = _node.Server.HoldListeners();
-                await exit.ConfigureAwait(false);
+                await exit;
 
                 // Before anything is looked at: each moment until clients wait, one more of them fails. A promotion may restart its standby.
                 var pause = _node.Lease is { IsHeld: true, Term: { } term } && !_node.Intent.ExpectsEndOf(postmaster) && _node.Status?.Role != NodeRole.Standby
@@ -523,7 +523,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 }
             }
 
-            await Task.Delay(_node.Config.Agent.ProbeInterval, _node.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(_node.Config.Agent.ProbeInterval, _node.Time, cancellationToken);
         }
     }
 }

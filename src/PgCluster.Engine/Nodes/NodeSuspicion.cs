@@ -35,7 +35,7 @@ internal sealed class NodeSuspicion(Func<string, CancellationToken, Task<bool>> 
     private async Task<Func<Task>?> PauseAsync(Suspect suspect, CancellationToken cancellationToken)
     {
         // An agent alone that is silent is no reason to keep anybody from a server that works.
-        var goesOn = !suspect.IsGone && await answers(suspect.Leader.Node, cancellationToken).ConfigureAwait(false);
+        var goesOn = !suspect.IsGone && await answers(suspect.Leader.Node, cancellationToken);
         return goesOn || cancellationToken.IsCancellationRequested ? null : pause(suspect.Leader);
     }
 
@@ -60,10 +60,10 @@ internal sealed class NodeSuspicion(Func<string, CancellationToken, Task<bool>> 
 
         public void End(bool isBack) => _ = Task.Run(async () =>
         {
-            await _heard.CancelAsync().ConfigureAwait(false);
-            if (await _giveUp.ConfigureAwait(false) is { } giveUp && isBack)
+            await _heard.CancelAsync();
+            if (await _giveUp is { } giveUp && isBack)
             {
-                await giveUp().ConfigureAwait(false);
+                await giveUp();
             }
         });
     }

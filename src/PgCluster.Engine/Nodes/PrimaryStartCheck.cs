@@ -13,7 +13,7 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
 
     /// <summary>Compares the stopped server with the record and with the reports in the store. Returns the objection, or null.</summary>
     public async Task<string?> CompareWithStoreAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken) =>
-        Compare(server, last, await node.Store.GetReportsAsync(cancellationToken).ConfigureAwait(false));
+        Compare(server, last, await node.Store.GetReportsAsync(cancellationToken));
 
     /// <summary>
     /// Compares the stopped server with what the other agents answer, and returns the objection or null. After a power cut they start
@@ -23,18 +23,18 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
     public async Task<string?> CompareWithPeersAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken)
     {
         var brief = CrashRule.ChanceForOthers(node.Config);
-        var commitsWait = await node.Store.GetSynchronousAsync(cancellationToken).ConfigureAwait(false) is { Count: > 0 };
+        var commitsWait = await node.Store.GetSynchronousAsync(cancellationToken) is { Count: > 0 };
         using var limit = new TimeLimit(commitsWait ? node.Config.Failover.FollowTimeout : brief, node.Time, cancellationToken);
         var reports = await Task.WhenAll(node.Config.Nodes.Where(n => n.Name != node.Self.Name).Select(async n =>
         {
-            var report = await AskAsync(n.Name, limit.Token).ConfigureAwait(false);
+            var report = await AskAsync(n.Name, limit.Token);
             if (CommitQuorum.IsStandby(report?.Postgres))
             {
                 limit.Restart(brief);
             }
 
             return report;
-        })).ConfigureAwait(false);
+        }));
         cancellationToken.ThrowIfCancellationRequested();
         return Compare(server, last, reports.OfType<NodeReport>());
     }
@@ -47,7 +47,7 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
         {
             try
             {
-                report = await node.Peers.Node(name).GetStatusAsync(cancellationToken).ConfigureAwait(false);
+                report = await node.Peers.Node(name).GetStatusAsync(cancellationToken);
 
                 // A standby that is down, starting or slow to answer reports only its last restartpoint.
                 if (report.Postgres is not { Role: NodeRole.Standby, Restoring: false } || CommitQuorum.IsStandby(report.Postgres))

@@ -21,11 +21,11 @@ internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, 
     {
         if (!IsAlive)
         {
-            await _lease.EndAsync().ConfigureAwait(false);
-            await RefuseSecondAgentAsync(cancellationToken).ConfigureAwait(false);
+            await _lease.EndAsync();
+            await RefuseSecondAgentAsync(cancellationToken);
         }
 
-        var lease = await _lease.GetAsync(cancellationToken).ConfigureAwait(false);
+        var lease = await _lease.GetAsync(cancellationToken);
         var says = (report with { ObservedAt = default }).ToJson();
         if (_written is { } last && (last.Lease, last.Says) == (lease, says) && (report.ObservedAt - last.At).Duration() < timeToLive / 2)
         {
@@ -33,7 +33,7 @@ internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, 
         }
 
         _written = null;
-        await store.PutAsync(StoreKeys.Nodes + node, report.ToJson(), lease, cancellationToken).ConfigureAwait(false);
+        await store.PutAsync(StoreKeys.Nodes + node, report.ToJson(), lease, cancellationToken);
         _written = (lease, says, report.ObservedAt);
     }
 
@@ -49,7 +49,7 @@ internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, 
 
     private async Task RefuseSecondAgentAsync(CancellationToken cancellationToken)
     {
-        var entry = await store.GetAsync(StoreKeys.Nodes + node, cancellationToken).ConfigureAwait(false);
+        var entry = await store.GetAsync(StoreKeys.Nodes + node, cancellationToken);
         if (entry is not null && NodeReport.FromJson(entry.Value) is { Place: { } other } && other != place)
         {
             throw new PgClusterException(

@@ -28,7 +28,7 @@ internal sealed class SituationReader(NodeContext node, LeaderFitness fitness, N
     {
         // As a rule the same node leads as a round ago, and its report needs no request of its own.
         var expected = State?.Leader?.Node is { } name && name != node.Self.Name ? name : null;
-        var state = State = await node.ReadStateAsync(expected is null ? [] : [StoreKeys.Nodes + expected], cancellationToken).ConfigureAwait(false);
+        var state = State = await node.ReadStateAsync(expected is null ? [] : [StoreKeys.Nodes + expected], cancellationToken);
         if (node.Records.Follow(state))
         {
             NodeLog.StoreWentBack(node.Logger);
@@ -36,9 +36,9 @@ internal sealed class SituationReader(NodeContext node, LeaderFitness fitness, N
         }
 
         node.Cluster ??= state.Cluster;
-        await VerifyMembersAsync(cancellationToken).ConfigureAwait(false);
+        await VerifyMembersAsync(cancellationToken);
         node.WaitsFor = node.Cluster is null && state[StoreKeys.LastLeader] is null
-            ? FirstStartRule.WhyWait(node.Config, await node.Store.GetReportsAsync(cancellationToken).ConfigureAwait(false))
+            ? FirstStartRule.WhyWait(node.Config, await node.Store.GetReportsAsync(cancellationToken))
             : null;
         var (leader, last, suspended) = (state.Leader, state.LastLeader, state.IsSuspended);
         node.Lease.Enforced = CrashRule.AnotherMayTakeOver(node.Config, node.Self) && !suspended;
@@ -52,12 +52,12 @@ internal sealed class SituationReader(NodeContext node, LeaderFitness fitness, N
         }
 
         var report = leader is null || leader.Node == node.Self.Name ? null
-            : leader.Node != expected ? await node.ReportOfAsync(leader.Node, cancellationToken).ConfigureAwait(false)
+            : leader.Node != expected ? await node.ReportOfAsync(leader.Node, cancellationToken)
             : state[StoreKeys.Nodes + expected] is { } entry ? NodeReport.FromJson(entry.Value) : null;
         node.LastSaidByLeader = report ?? node.LastSaidByLeader;
         failsafe.Saw(leader);
         node.LeaderlessSince = leader is not null ? 0 : node.LeaderlessSince == 0 ? node.Time.GetTimestamp() : node.LeaderlessSince;
-        var unfit = await fitness.JudgeAsync(status, state, cancellationToken).ConfigureAwait(false);
+        var unfit = await fitness.JudgeAsync(status, state, cancellationToken);
         return new NodeSituation(node.Self.Name, status)
         {
             Cluster = node.Cluster,
@@ -95,7 +95,7 @@ internal sealed class SituationReader(NodeContext node, LeaderFitness fitness, N
         _membersDue = false;
         try
         {
-            if (!node.IsCurrent(await Members.ReadAsync(node.Store, cancellationToken).ConfigureAwait(false)))
+            if (!node.IsCurrent(await Members.ReadAsync(node.Store, cancellationToken)))
             {
                 throw new PgClusterException(Reason.PlanStale, "the cluster's nodes have changed: this agent begins anew with those it has now");
             }

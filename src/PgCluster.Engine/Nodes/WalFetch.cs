@@ -20,16 +20,16 @@ internal sealed class WalFetch(NodeContext node)
         NodeLog.FetchingWal(node.Logger, wanted, source);
 
         // The gate keeps the votes of other agents' elections from detaching the server again.
-        using var gate = await node.EnterAsync(cancellationToken).ConfigureAwait(false);
-        var leader = await node.Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false);
-        var status = await node.ProbeAsync(cancellationToken).ConfigureAwait(false);
+        using var gate = await node.EnterAsync(cancellationToken);
+        var leader = await node.Store.GetLeaderAsync(cancellationToken);
+        var status = await node.ProbeAsync(cancellationToken);
         var slot = SlotRule.ToStreamThrough(node.Config, node.Self.Name, status, vote.Slots);
-        await node.Server.FollowAsync(node.UpstreamOf(source) with { Slot = slot }, cancellationToken).ConfigureAwait(false);
+        await node.Server.FollowAsync(node.UpstreamOf(source) with { Slot = slot }, cancellationToken);
 
         var (reached, movedAt) = (WalPosition.Of(status), node.Time.GetTimestamp());
         while (wanted.IsAheadOf(reached))
         {
-            if (await node.Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false) is { } elected && elected.Term != leader?.Term)
+            if (await node.Store.GetLeaderAsync(cancellationToken) is { } elected && elected.Term != leader?.Term)
             {
                 return;
             }
@@ -40,8 +40,8 @@ internal sealed class WalFetch(NodeContext node)
                     Reason.StepTimeout, $"{node.Self.Name} needs the WAL up to {wanted} from {source}, and receives none beyond {reached}. See its server log");
             }
 
-            await Task.Delay(BetweenProbes, node.Time, cancellationToken).ConfigureAwait(false);
-            var now = WalPosition.Of(await node.ProbeAsync(cancellationToken).ConfigureAwait(false));
+            await Task.Delay(BetweenProbes, node.Time, cancellationToken);
+            var now = WalPosition.Of(await node.ProbeAsync(cancellationToken));
             (reached, movedAt) = now.IsAheadOf(reached) ? (now, node.Time.GetTimestamp()) : (reached, movedAt);
         }
     }

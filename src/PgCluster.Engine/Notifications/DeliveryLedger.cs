@@ -16,7 +16,7 @@ internal sealed class DeliveryLedger(string node, NotificationConfig receiver, T
 
     /// <summary>Reads what <see cref="IsNews"/> and <see cref="WasUnconfirmed"/> answer from.</summary>
     public async Task ReadAsync(CancellationToken cancellationToken) =>
-        _settled = (await store.ListAsync(_prefix, cancellationToken).ConfigureAwait(false)).Entries
+        _settled = (await store.ListAsync(_prefix, cancellationToken)).Entries
             .ToDictionary(e => e.Key, e => EngineJson.Read(e.Value, EngineJson.Default.ClusterEvent), StringComparer.Ordinal);
 
     /// <summary>False when an agent has settled this event.</summary>
@@ -40,7 +40,7 @@ internal sealed class DeliveryLedger(string node, NotificationConfig receiver, T
     private async Task WriteAsync(string key, ClusterEvent happened, CancellationToken cancellationToken)
     {
         var json = JsonSerializer.Serialize(happened, EngineJson.Default.ClusterEvent);
-        await store.PutAsync(key, json, null, cancellationToken).ConfigureAwait(false);
+        await store.PutAsync(key, json, null, cancellationToken);
         _settled[key] = happened;
     }
 }

@@ -43,18 +43,17 @@ internal sealed partial class DeliveryQueue(
     /// <summary>Waits for a message that is due, sends what can be sent, and pauses after a failure.</summary>
     public async Task WorkAsync(CancellationToken cancellationToken)
     {
-        await UntilDueAsync(cancellationToken).ConfigureAwait(false);
-        var turn = await TryLockAsync(cancellationToken).ConfigureAwait(false);
+        await UntilDueAsync(cancellationToken);
+        var turn = await TryLockAsync(cancellationToken);
         try
         {
-            var pause = await SendDueAsync(turn, cancellationToken).ConfigureAwait(false);
+            var pause = await SendDueAsync(turn, cancellationToken);
             Counts.Pending = _waiting.Count(m => !m.IsDone);
-            await Task.Delay(pause ?? (_storeFailsSince is null ? TimeSpan.Zero : StorePause), time, cancellationToken)
-                .ConfigureAwait(false);
+            await Task.Delay(pause ?? (_storeFailsSince is null ? TimeSpan.Zero : StorePause), time, cancellationToken);
         }
         finally
         {
-            await ReleaseAsync(turn).ConfigureAwait(false);
+            await ReleaseAsync(turn);
         }
     }
 
@@ -96,14 +95,14 @@ internal sealed partial class DeliveryQueue(
         {
             if (_waiting.Exists(m => m.IsShared))
             {
-                await ledger.ReadAsync(cancellationToken).ConfigureAwait(false);
+                await ledger.ReadAsync(cancellationToken);
                 RemoveSettled();
             }
 
             if (_waiting.Exists(m => m.IsShared))
             {
-                turn = await ledger.LockAsync(cancellationToken).ConfigureAwait(false);
-                await ledger.ReadAsync(cancellationToken).ConfigureAwait(false);
+                turn = await ledger.LockAsync(cancellationToken);
+                await ledger.ReadAsync(cancellationToken);
             }
 
             _storeFailsSince = null;
@@ -111,7 +110,7 @@ internal sealed partial class DeliveryQueue(
         }
         catch (PgClusterException e)
         {
-            await ReleaseAsync(turn).ConfigureAwait(false);
+            await ReleaseAsync(turn);
             _storeFailsSince = e.Reason == Reason.LockHeld ? null : _storeFailsSince ?? began;
             if (e.Reason == Reason.StoreFull || (_storeFailsSince is { } since && time.GetElapsedTime(since) >= StorePatience))
             {
@@ -140,7 +139,7 @@ internal sealed partial class DeliveryQueue(
         TimeSpan? pause = null;
         while (!cancellationToken.IsCancellationRequested && Next(turn, failed) is { } message)
         {
-            var result = await AttemptAsync(message, cancellationToken).ConfigureAwait(false);
+            var result = await AttemptAsync(message, cancellationToken);
             if (result is null)
             {
                 continue;
@@ -187,7 +186,7 @@ internal sealed partial class DeliveryQueue(
         if (!message.IsDone)
         {
             message.Attempts++;
-            var result = await sender.SendAsync(message.Receiver, message.Event, late.Token).ConfigureAwait(false);
+            var result = await sender.SendAsync(message.Receiver, message.Event, late.Token);
             if (result.Error is { } error)
             {
                 LogFailed(receiver.Name, message.Event.Kind, error);
@@ -199,7 +198,7 @@ internal sealed partial class DeliveryQueue(
                     return result;
                 case DeliveryStatus.Unknown when message.IsShared && !ledger.WasUnconfirmed(message.Event):
                     // The cause may be on this host, so the next agent in line makes the second attempt.
-                    await ledger.MarkUnconfirmedAsync(message.Event, late.Token).ConfigureAwait(false);
+                    await ledger.MarkUnconfirmedAsync(message.Event, late.Token);
                     return result;
                 case DeliveryStatus.Denied:
                     Drop(message, result.Error!);
@@ -212,7 +211,7 @@ internal sealed partial class DeliveryQueue(
 
         if (message.IsShared)
         {
-            await ledger.SettleAsync(message.Event, late.Token).ConfigureAwait(false);
+            await ledger.SettleAsync(message.Event, late.Token);
         }
 
         _waiting.Remove(message);

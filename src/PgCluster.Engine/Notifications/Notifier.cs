@@ -39,7 +39,7 @@ internal sealed partial class Notifier(
     private async Task WatchAsync(CancellationToken cancellationToken)
     {
         var watch = new ClusterWatch(store, config, time) { SkipsNothing = true, Crashes = new(config.Name) };
-        await foreach (var happened in watch.ReadAsync(cancellationToken).ConfigureAwait(false))
+        await foreach (var happened in watch.ReadAsync(cancellationToken))
         {
             if (happened.Kind == ClusterEventKind.Gap)
             {
@@ -58,7 +58,7 @@ internal sealed partial class Notifier(
         {
             try
             {
-                await work(cancellationToken).ConfigureAwait(false);
+                await work(cancellationToken);
                 said = null;
             }
             catch (Exception e) when (!cancellationToken.IsCancellationRequested)
@@ -69,7 +69,7 @@ internal sealed partial class Notifier(
                     LogInterrupted(said = e.Message);
                 }
 
-                await Task.Delay(ErrorPause, time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(ErrorPause, time, cancellationToken);
             }
         }
     }

@@ -29,21 +29,21 @@ internal sealed class SafetyMonitor(
     {
         while (true)
         {
-            var (config, peers) = await members(cancellationToken).ConfigureAwait(false);
-            foreach (var happened in await CheckAsync(config, peers, cancellationToken).ConfigureAwait(false))
+            var (config, peers) = await members(cancellationToken);
+            foreach (var happened in await CheckAsync(config, peers, cancellationToken))
             {
                 report(happened);
             }
 
-            await Task.Delay(config.Health.FailoverTimeout, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(config.Health.FailoverTimeout, time, cancellationToken);
         }
     }
 
     private async Task<List<ClusterEvent>> CheckAsync(ClusterConfig config, IClusterPeers peers, CancellationToken cancellationToken)
     {
         // etcd first: a standby that is asked before the leader's record is read seems to lack commits.
-        var (ballot, stored, error) = await ReadStoreAsync(config, cancellationToken).ConfigureAwait(false);
-        var probes = await Task.WhenAll(config.Nodes.Select(n => AskAsync(config, peers, n.Name, cancellationToken))).ConfigureAwait(false);
+        var (ballot, stored, error) = await ReadStoreAsync(config, cancellationToken);
+        var probes = await Task.WhenAll(config.Nodes.Select(n => AskAsync(config, peers, n.Name, cancellationToken)));
         var facts = Combine(config, ballot, [.. probes.OfType<NodeReport>()], stored);
         Finding[] findings = [.. SafetyRule.Judge(facts)];
         List<ClusterEvent> events = [];
@@ -70,15 +70,15 @@ internal sealed class SafetyMonitor(
     {
         try
         {
-            var nodes = await store.ListAsync(StoreKeys.Nodes, cancellationToken).ConfigureAwait(false);
+            var nodes = await store.ListAsync(StoreKeys.Nodes, cancellationToken);
 
             // A revision that advances proves that etcd takes writes, so a healthy cluster gets no additional one.
             if (_storeFailed || nodes.Revision == _revision)
             {
-                await store.PutAsync(ProbeKey, node, null, cancellationToken).ConfigureAwait(false);
+                await store.PutAsync(ProbeKey, node, null, cancellationToken);
             }
 
-            var ballot = await ElectionBallot.ReadAsync(store, config, cancellationToken).ConfigureAwait(false);
+            var ballot = await ElectionBallot.ReadAsync(store, config, cancellationToken);
             (_revision, _storeFailed) = (nodes.Revision, false);
             return (ballot, [.. nodes.Entries.Select(e => NodeReport.FromJson(e.Value)).OfType<NodeReport>()], null);
         }
@@ -94,7 +94,7 @@ internal sealed class SafetyMonitor(
         using var limit = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
         try
         {
-            return await peers.Node(name).GetStatusAsync(limit.Token).ConfigureAwait(false);
+            return await peers.Node(name).GetStatusAsync(limit.Token);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {

@@ -10,7 +10,7 @@ internal static class AtOnce
         {
             try
             {
-                await action(name).ConfigureAwait(false);
+                await action(name);
                 return null;
             }
             catch (PgClusterException e)
@@ -18,7 +18,7 @@ internal static class AtOnce
                 return new PgClusterException(e.Reason, $"{name}: {e.Message}", e) { Target = name };
             }
         }).ToArray();
-        var failures = (await Task.WhenAll(tasks).ConfigureAwait(false)).OfType<PgClusterException>().ToArray();
+        var failures = (await Task.WhenAll(tasks)).OfType<PgClusterException>().ToArray();
         if (failures.Length > 0)
         {
             throw failures.Length == 1

@@ -53,7 +53,7 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
     protected void CheckpointStep(string primary) =>
         Step("checkpoint", $"checkpoint {primary}, so that the one at shutdown is small", [primary], CheckpointTimeout, Guarded(async ct =>
         {
-            await Peers.Node(primary).CheckpointAsync(Token, ct).ConfigureAwait(false);
+            await Peers.Node(primary).CheckpointAsync(Token, ct);
             return "";
         }));
 
@@ -65,7 +65,7 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
         try
         {
             linked.Token.ThrowIfCancellationRequested();
-            return await step(linked.Token).ConfigureAwait(false);
+            return await step(linked.Token);
         }
         catch (OperationCanceledException e) when (lost.IsCancellationRequested)
         {
@@ -77,14 +77,14 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
     {
         if (HeldLockKey is { } held)
         {
-            _token = await Store.GetLockAsync(Keys.Lock, cancellationToken).ConfigureAwait(false) is { } owner && owner.Key == held
+            _token = await Store.GetLockAsync(Keys.Lock, cancellationToken) is { } owner && owner.Key == held
                 ? new OperationToken(Plan.Id, held, owner.CreateRevision)
                 : throw new PgClusterException(Reason.LockLost, $"the caller's lock {held} does not hold the cluster");
         }
         else
         {
             _lock = await Store.AcquireLockAsync(
-                Keys.Lock, new LockHolder(Actor, Purpose), Options.LockTtl, Options.LockTimeout, cancellationToken).ConfigureAwait(false);
+                Keys.Lock, new LockHolder(Actor, Purpose), Options.LockTtl, Options.LockTimeout, cancellationToken);
             _token = new OperationToken(Plan.Id, _lock.Key, _lock.CreateRevision);
         }
 
@@ -95,7 +95,7 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
     {
         if (Interlocked.Exchange(ref _lock, null) is { } held)
         {
-            await held.DisposeAsync().ConfigureAwait(false);
+            await held.DisposeAsync();
         }
 
         return WasLocked ? "given back" : "was not held";
@@ -104,7 +104,7 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
     protected override Task RecordAsync(OperationReport report) => OperationHistory.TryAddAsync(Store, report, Options.UndoTimeout, Time);
 
     protected async Task<PostgresStatus> ServerOfAsync(string node, CancellationToken cancellationToken) =>
-        (await Peers.Node(node).GetStatusAsync(cancellationToken).ConfigureAwait(false)).Postgres;
+        (await Peers.Node(node).GetStatusAsync(cancellationToken)).Postgres;
 
     protected UpstreamAddress AddressOf(string name)
     {

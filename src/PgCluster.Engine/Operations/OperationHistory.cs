@@ -13,8 +13,8 @@ internal static class OperationHistory
     /// <summary>Adds a report to the history of the cluster.</summary>
     public static async Task AddAsync(IClusterStore store, OperationReport report, CancellationToken cancellationToken)
     {
-        await store.PutAsync(StoreKeys.History + report.Id, ToJson(report with { Certificate = store.Author }), null, cancellationToken).ConfigureAwait(false);
-        await TrimAsync(store, cancellationToken).ConfigureAwait(false);
+        await store.PutAsync(StoreKeys.History + report.Id, ToJson(report with { Certificate = store.Author }), null, cancellationToken);
+        await TrimAsync(store, cancellationToken);
     }
 
     /// <summary>Adds what every agent finds out by itself, unless one of them has: the first one's words stand. False when it was not this one.</summary>
@@ -22,7 +22,7 @@ internal static class OperationHistory
     public static async Task<bool> AddOnceAsync(IClusterStore store, OperationReport report, string about, CancellationToken cancellationToken)
     {
         var key = StoreKeys.Reported + report.Kind;
-        var last = await store.GetAsync(key, cancellationToken).ConfigureAwait(false);
+        var last = await store.GetAsync(key, cancellationToken);
         if (last?.Value == about)
         {
             return false;
@@ -31,8 +31,8 @@ internal static class OperationHistory
         var commit = await store.CommitAsync(
             [StoreCondition.Unchanged(key, last)],
             [new StoreOperation.Put(key, about), new StoreOperation.Put(StoreKeys.History + report.Id, ToJson(report with { Certificate = store.Author }))],
-            cancellationToken).ConfigureAwait(false);
-        await TrimAsync(store, cancellationToken).ConfigureAwait(false);
+            cancellationToken);
+        await TrimAsync(store, cancellationToken);
         return commit.Succeeded;
     }
 
@@ -41,9 +41,9 @@ internal static class OperationHistory
     {
         try
         {
-            if (await store.ListSurplusAsync(StoreKeys.History, Most, cancellationToken).ConfigureAwait(false) is { Count: > 0 } surplus)
+            if (await store.ListSurplusAsync(StoreKeys.History, Most, cancellationToken) is { Count: > 0 } surplus)
             {
-                await store.CommitAsync([], [.. surplus.Select(key => new StoreOperation.Delete(key))], cancellationToken).ConfigureAwait(false);
+                await store.CommitAsync([], [.. surplus.Select(key => new StoreOperation.Delete(key))], cancellationToken);
             }
         }
         catch (PgClusterException)
@@ -58,7 +58,7 @@ internal static class OperationHistory
         using var budget = new CancellationTokenSource(timeout, time);
         try
         {
-            await AddAsync(store, report, budget.Token).ConfigureAwait(false);
+            await AddAsync(store, report, budget.Token);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {

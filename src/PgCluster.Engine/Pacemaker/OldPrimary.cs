@@ -32,7 +32,7 @@ internal sealed class OldPrimary(PacemakerContext node)
             _mayHaveFailed = look.Report.Of(node.Self.Name) is { Failures.Count: > 0 };
             if (_mayHaveFailed)
             {
-                await node.Pacemaker.RefreshAsync(roles.Resource.Name, node.Self.Name, cancellationToken).ConfigureAwait(false);
+                await node.Pacemaker.RefreshAsync(roles.Resource.Name, node.Self.Name, cancellationToken);
             }
         }
 
@@ -50,7 +50,7 @@ internal sealed class OldPrimary(PacemakerContext node)
 
         try
         {
-            await SettleAsync(look.Roles, new UpstreamAddress(known.Name, known.Host, known.Port), cancellationToken).ConfigureAwait(false);
+            await SettleAsync(look.Roles, new UpstreamAddress(known.Name, known.Host, known.Port), cancellationToken);
             _said = null;
         }
         catch (PgClusterException e) when (e.Reason == Reason.NodeNeeded)
@@ -70,7 +70,7 @@ internal sealed class OldPrimary(PacemakerContext node)
         var proven = "no lock file was in the way";
         if (node.Pacemaker.HasLockFile(roles.Resource.TemporaryDirectory))
         {
-            var plan = RejoinRule.Decide(await node.Server.InspectAsync(upstream, cancellationToken).ConfigureAwait(false), new RejoinOptions());
+            var plan = RejoinRule.Decide(await node.Server.InspectAsync(upstream, cancellationToken), new RejoinOptions());
             if (plan.Method != RejoinMethod.Follow)
             {
                 throw new PgClusterException(Reason.NodeNeeded, $"{node.Self.Name} cannot simply replicate from {upstream.Name}: {plan.Why}; Repair-PgClusterNode brings it back") { Target = node.Self.Name };
@@ -83,7 +83,7 @@ internal sealed class OldPrimary(PacemakerContext node)
         }
 
         _mayHaveFailed = true;
-        await node.Pacemaker.RefreshAsync(roles.Resource.Name, node.Self.Name, cancellationToken).ConfigureAwait(false);
+        await node.Pacemaker.RefreshAsync(roles.Resource.Name, node.Self.Name, cancellationToken);
         _owesRefresh = false;
         return proven;
     }

@@ -18,7 +18,7 @@ internal static class PacemakerAgents
         {
             try
             {
-                return await call(peers.Pacemaker(name)).ConfigureAwait(false);
+                return await call(peers.Pacemaker(name));
             }
             catch (PgClusterException e) when (e.Reason is Reason.ForeignAgent or Reason.AgentUnreachable)
             {
@@ -44,7 +44,7 @@ internal static class PacemakerAgents
             using var budget = new TimeLimit(agent.Patience, time, cancellationToken);
             try
             {
-                await peers.Pacemaker(agent.Name).ClearMoveAsync(budget.Token).ConfigureAwait(false);
+                await peers.Pacemaker(agent.Name).ClearMoveAsync(budget.Token);
                 return;
             }
             catch (PgClusterException e)
@@ -64,7 +64,7 @@ internal static class PacemakerAgents
     /// <summary>As <see cref="AnyAsync{T}"/>, for what has no answer.</summary>
     public static Task AnyAsync(this IClusterPeers peers, ClusterConfig config, string first, Func<IPacemakerAgent, Task> call) => peers.AnyAsync(config, first, async agent =>
     {
-        await call(agent).ConfigureAwait(false);
+        await call(agent);
         return true;
     });
 }

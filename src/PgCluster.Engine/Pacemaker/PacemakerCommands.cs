@@ -31,44 +31,44 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
         var (asked, observed) = (_node.Config.Failover.HealthCheckTimeout, _node.Config.Health.ProbeTimeout);
         var late = Task.Delay((asked < observed ? asked : observed) / 2, _node.Time, cancellationToken);
         var look = _node.LookAsync(cancellationToken);
-        var status = await _node.ProbeAsync(cancellationToken).ConfigureAwait(false);
-        await (await Task.WhenAny(look, late).ConfigureAwait(false)).ConfigureAwait(false);
+        var status = await _node.ProbeAsync(cancellationToken);
+        await (await Task.WhenAny(look, late));
         return _node.Describe(status);
     }
 
     public async Task<IReadOnlyList<string>> SimulateMoveAsync(string target, CancellationToken cancellationToken)
     {
-        var roles = await _node.RolesAsync(cancellationToken).ConfigureAwait(false);
-        return await _node.Pacemaker.SimulateMoveAsync(roles.Resource.Group!, target, cancellationToken).ConfigureAwait(false);
+        var roles = await _node.RolesAsync(cancellationToken);
+        return await _node.Pacemaker.SimulateMoveAsync(roles.Resource.Group!, target, cancellationToken);
     }
 
     public async Task MoveAsync(OperationToken operation, string target, CancellationToken cancellationToken)
     {
-        await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        var roles = await MovableAsync(target, cancellationToken).ConfigureAwait(false);
+        await VerifyAsync(operation, cancellationToken);
+        var roles = await MovableAsync(target, cancellationToken);
         PacemakerLog.Moving(_node.Logger, target, operation.Id);
         await _cleanups.DoAsync(
             new PendingCleanup(CleanupKind.Move, roles.Resource.Group!, operation.LockKey, operation.LockRevision),
-            ct => _node.Pacemaker.MoveAsync(roles.Resource.Group!, target, _node.Config.Failover.PauseExpiry, ct), cancellationToken).ConfigureAwait(false);
+            ct => _node.Pacemaker.MoveAsync(roles.Resource.Group!, target, _node.Config.Failover.PauseExpiry, ct), cancellationToken);
     }
 
     public async Task<Promotion> WaitForPromotionAsync(OperationToken operation, string node, CancellationToken cancellationToken)
     {
-        await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
+        await VerifyAsync(operation, cancellationToken);
         if (node != Name)
         {
-            return await WaitForOtherAsync(node, cancellationToken).ConfigureAwait(false);
+            return await WaitForOtherAsync(node, cancellationToken);
         }
 
         var began = _node.Time.GetTimestamp();
         var looked = began;
         while (true)
         {
-            var status = await _node.ProbeAsync(cancellationToken).ConfigureAwait(false);
+            var status = await _node.ProbeAsync(cancellationToken);
             if (status is { Role: NodeRole.Primary, State: NodeState.Running })
             {
                 var promoted = _node.Time.GetElapsedTime(began);
-                var (address, revision) = await _publisher.PublishSelfAsync(cancellationToken).ConfigureAwait(false);
+                var (address, revision) = await _publisher.PublishSelfAsync(cancellationToken);
                 _node.Wake();
                 return new Promotion(status.Timeline, address, revision, promoted.TotalMilliseconds, (_node.Time.GetElapsedTime(began) - promoted).TotalMilliseconds);
             }
@@ -76,34 +76,34 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
             if (_node.Time.GetElapsedTime(looked) > BetweenLooks)
             {
                 looked = _node.Time.GetTimestamp();
-                RefuseHopeless(await _node.LookAsync(cancellationToken).ConfigureAwait(false), Name);
+                RefuseHopeless(await _node.LookAsync(cancellationToken), Name);
             }
 
-            await Task.Delay(BetweenProbes, _node.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenProbes, _node.Time, cancellationToken);
         }
     }
 
     public async Task ClearMoveAsync(CancellationToken cancellationToken)
     {
-        var roles = await _node.RolesAsync(cancellationToken).ConfigureAwait(false);
-        await _cleanups.TakeBackAsync(new PendingCleanup(CleanupKind.Move, roles.Resource.Group!, "", 0), cancellationToken).ConfigureAwait(false);
+        var roles = await _node.RolesAsync(cancellationToken);
+        await _cleanups.TakeBackAsync(new PendingCleanup(CleanupKind.Move, roles.Resource.Group!, "", 0), cancellationToken);
     }
 
     public async Task SetStandbyAsync(OperationToken operation, string node, CancellationToken cancellationToken)
     {
-        await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        await _cleanups.DoAsync(new PendingCleanup(CleanupKind.Standby, node, StoreKeys.SuspendedNodes + node, 0), cancellationToken).ConfigureAwait(false);
+        await VerifyAsync(operation, cancellationToken);
+        await _cleanups.DoAsync(new PendingCleanup(CleanupKind.Standby, node, StoreKeys.SuspendedNodes + node, 0), cancellationToken);
     }
 
     public async Task<string> SettleAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
-        return await _oldPrimary.SettleAsync(await _node.RolesAsync(cancellationToken).ConfigureAwait(false), _node.Known(upstream), cancellationToken).ConfigureAwait(false);
+        await VerifyAsync(operation, cancellationToken);
+        using var gate = await _node.EnterAsync(cancellationToken);
+        return await _oldPrimary.SettleAsync(await _node.RolesAsync(cancellationToken), _node.Known(upstream), cancellationToken);
     }
 
     /// <summary>The synchronous standby that Pacemaker may promote now; null when there is none.</summary>
-    public async Task<CibNode?> FindSynchronousAsync(CancellationToken cancellationToken) => (await _node.RolesAsync(cancellationToken).ConfigureAwait(false)).Synchronous?.Node;
+    public async Task<CibNode?> FindSynchronousAsync(CancellationToken cancellationToken) => (await _node.RolesAsync(cancellationToken)).Synchronous?.Node;
 
     /// <summary>The address that a node would be published by.</summary>
     public Task<string> GetAddressAsync(CibNode node, CancellationToken cancellationToken) => _publisher.AddressOfAsync(node, cancellationToken);
@@ -112,25 +112,25 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
     /// <returns>The lock's key.</returns>
     public async Task<string> MoveForLockHolderAsync(string target, CancellationToken cancellationToken)
     {
-        var held = PgcmAccess.OwnLock(await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken).ConfigureAwait(false));
-        await MoveAsync(new OperationToken(held.Holder.Name, held.Key, held.CreateRevision), target, cancellationToken).ConfigureAwait(false);
+        var held = PgcmAccess.OwnLock(await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken));
+        await MoveAsync(new OperationToken(held.Holder.Name, held.Key, held.CreateRevision), target, cancellationToken);
         return held.Key;
     }
 
     public override async Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken) =>
-        new(await _node.Server.InspectAsync(_node.Known(upstream), cancellationToken).ConfigureAwait(false), null);
+        new(await _node.Server.InspectAsync(_node.Known(upstream), cancellationToken), null);
 
     public override async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
-        await VerifyAsync(operation, cancellationToken).ConfigureAwait(false);
-        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
-        return await _rejoin.RunAsync(operation, _node.Known(upstream), order, cancellationToken).ConfigureAwait(false);
+        await VerifyAsync(operation, cancellationToken);
+        using var gate = await _node.EnterAsync(cancellationToken);
+        return await _rejoin.RunAsync(operation, _node.Known(upstream), order, cancellationToken);
     }
 
     /// <summary>The roles at this moment, where <paramref name="target"/> is the standby that may be promoted.</summary>
     private async Task<PacemakerRoles> MovableAsync(string target, CancellationToken cancellationToken)
     {
-        var roles = await _node.RolesAsync(cancellationToken).ConfigureAwait(false);
+        var roles = await _node.RolesAsync(cancellationToken);
         var server = roles.Servers.FirstOrDefault(s => s.Node.Name == target);
         return server is { SyncState: SyncState.Sync }
             ? roles
@@ -144,17 +144,17 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
         var began = _node.Time.GetTimestamp();
         while (true)
         {
-            var before = await _publisher.ReadAsync(cancellationToken).ConfigureAwait(false);
-            var look = await _node.LookAsync(cancellationToken).ConfigureAwait(false);
+            var before = await _publisher.ReadAsync(cancellationToken);
+            var look = await _node.LookAsync(cancellationToken);
             if (look.Roles?.Primary is { } primary && primary.Node.Name == node)
             {
                 // Who is not let in to ask has Pacemaker's word, which comes after the promotion.
-                var answer = await _node.Servers.LookAsync(known, _node.Config.Pacemaker.QueryTimeout, cancellationToken).ConfigureAwait(false);
+                var answer = await _node.Servers.LookAsync(known, _node.Config.Pacemaker.QueryTimeout, cancellationToken);
                 if (answer.Answer is ServerAnswer.Writes or ServerAnswer.Refused)
                 {
                     var promoted = _node.Time.GetElapsedTime(began);
-                    await _publisher.WriteAsync(before, primary.Node, cancellationToken).ConfigureAwait(false);
-                    if (await _publisher.ReadAsync(cancellationToken).ConfigureAwait(false) is { } entry && PrimaryAddress.TryParse(entry.Value, out var address) && address == new PrimaryAddress(known.Host, known.Port))
+                    await _publisher.WriteAsync(before, primary.Node, cancellationToken);
+                    if (await _publisher.ReadAsync(cancellationToken) is { } entry && PrimaryAddress.TryParse(entry.Value, out var address) && address == new PrimaryAddress(known.Host, known.Port))
                     {
                         return new Promotion(answer.Timeline, entry.Value, entry.ModRevision, promoted.TotalMilliseconds, (_node.Time.GetElapsedTime(began) - promoted).TotalMilliseconds);
                     }
@@ -162,7 +162,7 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
             }
 
             RefuseHopeless(look, node);
-            await Task.Delay(BetweenProbes, _node.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenProbes, _node.Time, cancellationToken);
         }
     }
 

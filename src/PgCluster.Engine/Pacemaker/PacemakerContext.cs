@@ -23,13 +23,13 @@ internal sealed class PacemakerContext(
 
     /// <summary>Looks at Pacemaker.</summary>
     public async Task<PacemakerSnapshot> LookAsync(CancellationToken cancellationToken) =>
-        _look = await PacemakerSnapshot.TakeAsync(Pacemaker, Config.Pacemaker, cancellationToken).ConfigureAwait(false);
+        _look = await PacemakerSnapshot.TakeAsync(Pacemaker, Config.Pacemaker, cancellationToken);
 
     /// <summary>Looks at Pacemaker for an order, which needs the roles.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NoQuorum"/>, <see cref="Reason.PacemakerUnavailable"/>.</exception>
     public async Task<PacemakerRoles> RolesAsync(CancellationToken cancellationToken)
     {
-        var look = await LookAsync(cancellationToken).ConfigureAwait(false);
+        var look = await LookAsync(cancellationToken);
         return look.Roles ?? throw new PgClusterException(look.Error!.Reason, $"{Self.Name}: {look.Error.Message}", look.Error) { Target = Self.Name };
     }
 

@@ -16,7 +16,7 @@ internal static class PacemakerDataDirectory
         {
             try
             {
-                var cib = await pacemaker.ReadAsync(cancellationToken).ConfigureAwait(false);
+                var cib = await pacemaker.ReadAsync(cancellationToken);
                 node = node with { DataDirectory = PacemakerRoles.Find(cib, options).DataDirectory };
             }
             catch (PgClusterException e) when (e.Reason == Reason.PacemakerUnavailable)
@@ -27,7 +27,7 @@ internal static class PacemakerDataDirectory
                     PacemakerLog.WaitsForDataDirectory(logger, node.Name, e.Message);
                 }
 
-                await Task.Delay(options.PollInterval, time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(options.PollInterval, time, cancellationToken);
             }
             catch (PgClusterException e)
             {

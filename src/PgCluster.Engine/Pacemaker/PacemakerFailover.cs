@@ -15,9 +15,9 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
-        if (await base.PlanAsync(cancellationToken).ConfigureAwait(false) is { Steps.Count: > 0, To: { } target })
+        if (await base.PlanAsync(cancellationToken) is { Steps.Count: > 0, To: { } target })
         {
-            var rehearsed = await SimulateAsync(target, cancellationToken).ConfigureAwait(false);
+            var rehearsed = await SimulateAsync(target, cancellationToken);
             Plan = Plan with { Checks = [.. Plan.Checks, rehearsed], Steps = rehearsed.Status == CheckStatus.Failed ? [] : Plan.Steps };
         }
 
@@ -58,7 +58,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
         using var budget = new TimeLimit(Config.Pacemaker.QueryTimeout * 3, Time, cancellationToken);
         try
         {
-            var actions = await Peers.AnyAsync(Config, target, agent => agent.SimulateMoveAsync(target, budget.Token)).ConfigureAwait(false);
+            var actions = await Peers.AnyAsync(Config, target, agent => agent.SimulateMoveAsync(target, budget.Token));
             return actions.Count > 0
                 ? new PreflightCheck(Name, CheckStatus.Passed, string.Join("; ", actions))
                 : new PreflightCheck(Name, CheckStatus.Failed, $"Pacemaker would do nothing when it is asked to move the primary to {target}", "crm_simulate --live-check -s says what keeps it", Reason.TargetNotEligible);
@@ -76,7 +76,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
         {
             while (true)
             {
-                var nodes = await Observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false);
+                var nodes = await Observer.ObserveNodesAsync(cancellationToken);
                 var target = Of(nodes, Target.Name);
                 RefuseChanged(Of(nodes, Plan.From!), target);
 
@@ -93,7 +93,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
                 }
 
                 // Its resource agent names nobody while it takes note of a standby that has come or gone.
-                await Task.Delay(BetweenLooks, Time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(BetweenLooks, Time, cancellationToken);
             }
         }
         catch (OperationCanceledException e) when (seen is not null)
@@ -122,7 +122,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     {
         // From here it is Pacemaker's to say.
         (_asked, Primary) = (true, null);
-        await Peers.AnyAsync(Config, Target.Name, agent => agent.MoveAsync(Token, Target.Name, cancellationToken)).ConfigureAwait(false);
+        await Peers.AnyAsync(Config, Target.Name, agent => agent.MoveAsync(Token, Target.Name, cancellationToken));
         return $"Pacemaker was asked to move the primary to {Target.Name}";
     }
 
@@ -130,7 +130,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     {
         try
         {
-            return Promoted(await Peers.AnyAsync(Config, Target.Name, agent => agent.WaitForPromotionAsync(Token, Target.Name, cancellationToken)).ConfigureAwait(false));
+            return Promoted(await Peers.AnyAsync(Config, Target.Name, agent => agent.WaitForPromotionAsync(Token, Target.Name, cancellationToken)));
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
@@ -142,17 +142,17 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     /// <summary>Until there is a primary that Pacemaker and the store agree on: the old one, or the target after all. The poolers are led to it before they are resumed.</summary>
     private async Task<string> UndoMoveAsync(CancellationToken cancellationToken)
     {
-        var cleared = await ClearAsync(cancellationToken).ConfigureAwait(false);
+        var cleared = await ClearAsync(cancellationToken);
         while (true)
         {
-            var nodes = await Observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false);
+            var nodes = await Observer.ObserveNodesAsync(cancellationToken);
             if (nodes.FirstOrDefault(n => n.IsRunningPrimary && (n.IsPgcm || n.Pacemaker?.Primary == n.Name)) is { Name: var name })
             {
                 Primary = name;
-                return $"{cleared}; {name} is the primary{(name == Plan.From ? " still" : "")}, and {await LeadToAsync(Config.Node(name), cancellationToken).ConfigureAwait(false)}";
+                return $"{cleared}; {name} is the primary{(name == Plan.From ? " still" : "")}, and {await LeadToAsync(Config.Node(name), cancellationToken)}";
             }
 
-            await Task.Delay(BetweenLooks, Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, Time, cancellationToken);
         }
     }
 
@@ -164,7 +164,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
             return "nothing was left";
         }
 
-        await Peers.ClearMoveAsync(Config, Time, Promotion is null ? Plan.From! : Target.Name, cancellationToken).ConfigureAwait(false);
+        await Peers.ClearMoveAsync(Config, Time, Promotion is null ? Plan.From! : Target.Name, cancellationToken);
         _asked = false;
         return "the constraint was taken back";
     }
@@ -184,7 +184,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
         }
         else
         {
-            settled = "; " + await BringBackAsync(Plan.From!, cancellationToken).ConfigureAwait(false);
+            settled = "; " + await BringBackAsync(Plan.From!, cancellationToken);
         }
 
         var states = new Dictionary<string, string>(StringComparer.Ordinal);
@@ -192,7 +192,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
         {
             while (left.Count > 0)
             {
-                foreach (var node in (await Observer.ObserveNodesAsync(cancellationToken).ConfigureAwait(false)).Where(n => left.Contains(n.Name)))
+                foreach (var node in (await Observer.ObserveNodesAsync(cancellationToken)).Where(n => left.Contains(n.Name)))
                 {
                     states[node.Name] = node.Node.Evidence;
                     if (Streams(node))
@@ -201,7 +201,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
                     }
                 }
 
-                await Task.Delay(BetweenLooks, Time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(BetweenLooks, Time, cancellationToken);
             }
         }
         catch (OperationCanceledException e)
@@ -226,12 +226,12 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     /// <summary>It has to have stopped first, which Pacemaker sees to.</summary>
     private async Task<string> BringBackAsync(string name, CancellationToken cancellationToken)
     {
-        while (await LookAsync(name, cancellationToken).ConfigureAwait(false) is { Postgres.PostmasterPid: not 0, Postgres.Role: NodeRole.Primary })
+        while (await LookAsync(name, cancellationToken) is { Postgres.PostmasterPid: not 0, Postgres.Role: NodeRole.Primary })
         {
-            await Task.Delay(BetweenLooks, Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, Time, cancellationToken);
         }
 
-        return await Peers.Pacemaker(name).SettleAsync(Token, AddressOf(Target.Name), cancellationToken).ConfigureAwait(false);
+        return await Peers.Pacemaker(name).SettleAsync(Token, AddressOf(Target.Name), cancellationToken);
     }
 
     private static NodeObservation Of(IEnumerable<NodeObservation> nodes, string name) =>
@@ -241,7 +241,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     {
         try
         {
-            return await Peers.Node(name).GetStatusAsync(cancellationToken).ConfigureAwait(false);
+            return await Peers.Node(name).GetStatusAsync(cancellationToken);
         }
         catch (PgClusterException)
         {

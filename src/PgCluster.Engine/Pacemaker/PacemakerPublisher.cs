@@ -21,7 +21,7 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
     {
         if (look.Roles?.Primary is { } primary && (primary.Node.Name != node.Self.Name || own is { Role: NodeRole.Primary, State: NodeState.Running }))
         {
-            await WriteAsync(before, primary.Node, cancellationToken).ConfigureAwait(false);
+            await WriteAsync(before, primary.Node, cancellationToken);
         }
     }
 
@@ -30,7 +30,7 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
     /// <param name="primary">Whom Pacemaker has as the primary.</param>
     public async Task WriteAsync(StoreEntry? before, CibNode primary, CancellationToken cancellationToken)
     {
-        var address = await AddressOfAsync(primary, cancellationToken).ConfigureAwait(false);
+        var address = await AddressOfAsync(primary, cancellationToken);
         if (before?.Value == address)
         {
             return;
@@ -39,7 +39,7 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
         var commit = await node.Store.CommitAsync(
             [StoreCondition.Unchanged(node.Keys.Primary, before)],
             [new StoreOperation.Put(node.Keys.Primary, address)],
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
         if (commit.Succeeded)
         {
             PacemakerLog.Published(node.Logger, address, primary.Name, commit.Revision);
@@ -51,7 +51,7 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
     public async Task<(string Address, long Revision)> PublishSelfAsync(CancellationToken cancellationToken)
     {
         var address = new PrimaryAddress(node.Self.Host, node.Self.Port).ToString();
-        var revision = await node.Store.CompareAndUpdateAsync(node.Keys.Primary, address, cancellationToken).ConfigureAwait(false);
+        var revision = await node.Store.CompareAndUpdateAsync(node.Keys.Primary, address, cancellationToken);
         PacemakerLog.Published(node.Logger, address, node.Self.Name, revision);
         return (address, revision);
     }
@@ -60,5 +60,5 @@ internal sealed class PacemakerPublisher(PacemakerContext node)
     public async Task<string> AddressOfAsync(CibNode primary, CancellationToken cancellationToken) =>
         node.Config.Nodes.FirstOrDefault(n => n.Name == primary.Name) is { } known
             ? new PrimaryAddress(known.Host, known.Port).ToString()
-            : await node.Pacemaker.GetAddressAsync(primary.Id, cancellationToken).ConfigureAwait(false);
+            : await node.Pacemaker.GetAddressAsync(primary.Id, cancellationToken);
 }

@@ -14,13 +14,13 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
     /// <summary>See <see cref="ICommonNodeAgent.RejoinAsync"/>.</summary>
     public async Task<RejoinOutcome> RunAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
-        var roles = await node.RolesAsync(cancellationToken).ConfigureAwait(false);
+        var roles = await node.RolesAsync(cancellationToken);
         if (roles.Primary?.Node.Name != upstream.Name)
         {
             throw new PgClusterException(Reason.PlanStale, $"Pacemaker has {roles.Primary?.Node.Name ?? "nobody"} as the primary by now") { Target = node.Self.Name };
         }
 
-        var situation = await node.Server.InspectAsync(upstream, cancellationToken).ConfigureAwait(false);
+        var situation = await node.Server.InspectAsync(upstream, cancellationToken);
         var plan = RejoinRule.Decide(situation, order.Options);
         RefuseIdle(node.Seen!.Report);
         if (order.Against(plan) is { } against)
@@ -30,22 +30,22 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
 
         if (plan.Method == RejoinMethod.Follow)
         {
-            await oldPrimary.SettleAsync(roles, upstream, cancellationToken).ConfigureAwait(false);
+            await oldPrimary.SettleAsync(roles, upstream, cancellationToken);
             return new RejoinOutcome(RejoinMethod.Follow, null);
         }
 
         PacemakerLog.Rejoining(node.Logger, upstream.Name, plan.Method, plan.Why);
         var standby = new PendingCleanup(CleanupKind.Standby, node.Self.Name, operation.LockKey, operation.LockRevision);
-        await cleanups.DoAsync(standby, cancellationToken).ConfigureAwait(false);
+        await cleanups.DoAsync(standby, cancellationToken);
         try
         {
-            await WaitAsync("stop", s => s.PostmasterPid == 0, cancellationToken).ConfigureAwait(false);
-            return await ComeBackAsync(plan, upstream, order.MayClone, roles.Resource, standby, cancellationToken).ConfigureAwait(false);
+            await WaitAsync("stop", s => s.PostmasterPid == 0, cancellationToken);
+            return await ComeBackAsync(plan, upstream, order.MayClone, roles.Resource, standby, cancellationToken);
         }
         catch (PgClusterException)
         {
             // The lock file of a server that is not as it should be keeps Pacemaker from starting it.
-            await cleanups.TakeBackAsync(standby, cancellationToken).ConfigureAwait(false);
+            await cleanups.TakeBackAsync(standby, cancellationToken);
             throw;
         }
     }
@@ -53,13 +53,13 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
     private async Task<RejoinOutcome> ComeBackAsync(
         RejoinPlan plan, UpstreamAddress upstream, bool mayClone, PgsqlResource resource, PendingCleanup standby, CancellationToken cancellationToken)
     {
-        if (plan.Method == RejoinMethod.Rewind && await RewindAsync(plan, upstream, mayClone, resource, cancellationToken).ConfigureAwait(false) is { } rewound)
+        if (plan.Method == RejoinMethod.Rewind && await RewindAsync(plan, upstream, mayClone, resource, cancellationToken) is { } rewound)
         {
-            await StartAsync(resource, standby, cancellationToken).ConfigureAwait(false);
+            await StartAsync(resource, standby, cancellationToken);
             return new RejoinOutcome(RejoinMethod.Rewind, rewound.KeptDirectory);
         }
 
-        var cloned = await node.Server.CloneAsync(upstream, plan.KeepCopy, ct => StartAsync(resource, standby, ct), cancellationToken).ConfigureAwait(false);
+        var cloned = await node.Server.CloneAsync(upstream, plan.KeepCopy, ct => StartAsync(resource, standby, ct), cancellationToken);
         return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory);
     }
 
@@ -70,7 +70,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
         node.Pacemaker.MakeLockFile(resource.TemporaryDirectory);
         try
         {
-            return await node.Server.RewindAsync(upstream, plan.KeepCopy, cancellationToken).ConfigureAwait(false);
+            return await node.Server.RewindAsync(upstream, plan.KeepCopy, cancellationToken);
         }
         catch (PgClusterException e) when (mayClone)
         {
@@ -82,9 +82,9 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
     private async Task StartAsync(PgsqlResource resource, PendingCleanup standby, CancellationToken cancellationToken)
     {
         node.Pacemaker.RemoveLockFile(resource.TemporaryDirectory);
-        await cleanups.TakeBackAsync(standby, cancellationToken).ConfigureAwait(false);
-        await node.Pacemaker.RefreshAsync(resource.Name, node.Self.Name, cancellationToken).ConfigureAwait(false);
-        await WaitAsync("start", s => s.State == NodeState.Running, cancellationToken).ConfigureAwait(false);
+        await cleanups.TakeBackAsync(standby, cancellationToken);
+        await node.Pacemaker.RefreshAsync(resource.Name, node.Self.Name, cancellationToken);
+        await WaitAsync("start", s => s.State == NodeState.Running, cancellationToken);
     }
 
     /// <summary>Both may have begun after the plan was made.</summary>
@@ -104,11 +104,11 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
     {
         var patience = node.Config.Failover.FollowTimeout;
         var began = node.Time.GetTimestamp();
-        while (await node.ProbeAsync(cancellationToken).ConfigureAwait(false) is var status && !isSo(status))
+        while (await node.ProbeAsync(cancellationToken) is var status && !isSo(status))
         {
             if (node.Time.GetElapsedTime(began) > patience)
             {
-                var seen = (await node.LookAsync(cancellationToken).ConfigureAwait(false)).Report;
+                var seen = (await node.LookAsync(cancellationToken)).Report;
                 var member = seen.Of(node.Self.Name);
                 if (status.State != NodeState.Starting || seen.InMaintenance || member?.Failures.ContainsKey(action) == true)
                 {
@@ -120,7 +120,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
                 began = node.Time.GetTimestamp();
             }
 
-            await Task.Delay(BetweenLooks, node.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, node.Time, cancellationToken);
         }
     }
 }

@@ -14,7 +14,7 @@ internal sealed record PacemakerSnapshot(PacemakerRoles? Roles, PacemakerReport 
         Cib cib;
         try
         {
-            cib = await pacemaker.ReadAsync(cancellationToken).ConfigureAwait(false);
+            cib = await pacemaker.ReadAsync(cancellationToken);
         }
         catch (PgClusterException e)
         {

@@ -46,44 +46,44 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
             WatchPacemakerAsync(cancellationToken),
             TrackAsync(_node.Keys.Primary, false, _ => _node.Wake(), cancellationToken),
             TrackAsync(StoreKeys.Suspended, true, _ => _node.Wake(), cancellationToken));
-        await RunRoundsAsync(cancellationToken).ConfigureAwait(false);
+        await RunRoundsAsync(cancellationToken);
         await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     /// <summary>Withdraws the node's report from the store.</summary>
     public async ValueTask DisposeAsync()
     {
-        await _node.Report.DisposeAsync().ConfigureAwait(false);
+        await _node.Report.DisposeAsync();
         _node.Dispose();
     }
 
     private protected override async Task ReconcileAsync(CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken).ConfigureAwait(false);
+        using var gate = await _node.EnterAsync(cancellationToken);
         var published = _publisher.ReadAsync(cancellationToken);
         var probe = _node.ProbeAsync(cancellationToken);
         await Task.WhenAll(published, probe).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        var own = await probe.ConfigureAwait(false);
-        var before = await published.ConfigureAwait(false);
+        var own = await probe;
+        var before = await published;
 
-        var look = await _node.LookAsync(cancellationToken).ConfigureAwait(false);
+        var look = await _node.LookAsync(cancellationToken);
         Say(look);
-        await _publisher.ReconcileAsync(before, look, own, cancellationToken).ConfigureAwait(false);
-        await _node.Report.PutAsync(_node.Describe(own), cancellationToken).ConfigureAwait(false);
+        await _publisher.ReconcileAsync(before, look, own, cancellationToken);
+        await _node.Report.PutAsync(_node.Describe(own), cancellationToken);
 
-        var state = await _node.ReadStateAsync([], cancellationToken).ConfigureAwait(false);
-        await _cleanups.ReconcileAsync(look, state.IsSuspended, cancellationToken).ConfigureAwait(false);
-        await _oldPrimary.ReconcileAsync(look, own, cancellationToken).ConfigureAwait(false);
+        var state = await _node.ReadStateAsync([], cancellationToken);
+        await _cleanups.ReconcileAsync(look, state.IsSuspended, cancellationToken);
+        await _oldPrimary.ReconcileAsync(look, own, cancellationToken);
         if (own is { Role: NodeRole.Primary, State: NodeState.Running })
         {
-            await _redirects.ReconcileAsync(await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken).ConfigureAwait(false) is not null, cancellationToken).ConfigureAwait(false);
+            await _redirects.ReconcileAsync(await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken) is not null, cancellationToken);
         }
 
         // A repair that has not seen the end of its start leaves the old data directory.
         var streams = own is { Role: NodeRole.Standby, State: NodeState.Running };
         if (streams && !_cleanedUp)
         {
-            await _node.Server.CleanUpAfterRejoinAsync(cancellationToken).ConfigureAwait(false);
+            await _node.Server.CleanUpAfterRejoinAsync(cancellationToken);
         }
 
         _cleanedUp = streams;
@@ -114,7 +114,7 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
         {
             try
             {
-                await foreach (var _ in _node.Pacemaker.WatchAsync(cancellationToken).ConfigureAwait(false))
+                await foreach (var _ in _node.Pacemaker.WatchAsync(cancellationToken))
                 {
                     _node.Wake();
                 }
@@ -129,7 +129,7 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
             }
 
             // It ends with Pacemaker, too, and comes back with it.
-            await Task.Delay(_node.Config.Agent.StateTtl, _node.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(_node.Config.Agent.StateTtl, _node.Time, cancellationToken);
         }
     }
 }

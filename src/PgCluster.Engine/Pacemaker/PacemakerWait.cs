@@ -20,14 +20,14 @@ internal static class PacemakerWait
     {
         var budget = options.PollInterval + options.QueryTimeout + options.CommandTimeout;
         var began = time.GetTimestamp();
-        while ((await observer.ObserveAsync(cancellationToken).ConfigureAwait(false)).Pacemaker is not { } seen || !isSo(seen))
+        while ((await observer.ObserveAsync(cancellationToken)).Pacemaker is not { } seen || !isSo(seen))
         {
             if (time.GetElapsedTime(began) > budget)
             {
                 throw new PgClusterException(Reason.StepTimeout, string.Create(CultureInfo.InvariantCulture, $"{what} was asked of Pacemaker, and is not so after {budget.TotalSeconds:0.###} s"));
             }
 
-            await Task.Delay(BetweenLooks, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, time, cancellationToken);
         }
     }
 }

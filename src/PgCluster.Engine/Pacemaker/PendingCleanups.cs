@@ -26,14 +26,14 @@ internal sealed class PendingCleanups(PacemakerContext node)
         }
 
         // Looked at again: the first look may be older than maintenance that somebody else began, and than the suspension.
-        if (isSuspended && !look.Report.InMaintenance && await node.LookAsync(cancellationToken).ConfigureAwait(false) is { Roles: not null, Report.InMaintenance: false })
+        if (isSuspended && !look.Report.InMaintenance && await node.LookAsync(cancellationToken) is { Roles: not null, Report.InMaintenance: false })
         {
-            await DoAsync(new PendingCleanup(CleanupKind.Maintenance, "", StoreKeys.Suspended, 0), cancellationToken).ConfigureAwait(false);
+            await DoAsync(new PendingCleanup(CleanupKind.Maintenance, "", StoreKeys.Suspended, 0), cancellationToken);
         }
 
-        if ((await DueAsync(cancellationToken).ConfigureAwait(false)).Count > 0)
+        if ((await DueAsync(cancellationToken)).Count > 0)
         {
-            await TakeBackDueAsync(cancellationToken).ConfigureAwait(false);
+            await TakeBackDueAsync(cancellationToken);
         }
     }
 
@@ -44,11 +44,11 @@ internal sealed class PendingCleanups(PacemakerContext node)
     /// <summary>As <see cref="DoAsync(PendingCleanup, CancellationToken)"/>, for a change that takes more than its cleanup says.</summary>
     public async Task DoAsync(PendingCleanup cleanup, Func<CancellationToken, Task> change, CancellationToken cancellationToken)
     {
-        var entry = await node.Store.GetAsync(cleanup.While, cancellationToken).ConfigureAwait(false);
+        var entry = await node.Store.GetAsync(cleanup.While, cancellationToken);
         var commit = entry is null || (cleanup.Revision != 0 && entry.CreateRevision != cleanup.Revision)
             ? new StoreCommit(false, 0)
             : await node.Store.CommitAsync(
-                [new StoreCondition.CreateRevisionIs(cleanup.While, entry.CreateRevision)], [new StoreOperation.Put(cleanup.Key, cleanup.ToJson())], cancellationToken).ConfigureAwait(false);
+                [new StoreCondition.CreateRevisionIs(cleanup.While, entry.CreateRevision)], [new StoreOperation.Put(cleanup.Key, cleanup.ToJson())], cancellationToken);
         if (!commit.Succeeded)
         {
             throw Gone(cleanup);
@@ -59,29 +59,29 @@ internal sealed class PendingCleanups(PacemakerContext node)
 
         // An agent that stood still meanwhile changes Pacemaker after the others have taken that back, and nobody would know of it. Whoever asked may have given up by now.
         using var budget = new CancellationTokenSource(node.Config.Pacemaker.CommandTimeout + node.Config.Etcd.Timeout, node.Time);
-        var record = PendingCleanup.FromJson((await node.Store.GetAsync(cleanup.Key, budget.Token).ConfigureAwait(false))?.Value);
-        if (record is null || (record == cleanup && await IsDueAsync(cleanup, budget.Token).ConfigureAwait(false)))
+        var record = PendingCleanup.FromJson((await node.Store.GetAsync(cleanup.Key, budget.Token))?.Value);
+        if (record is null || (record == cleanup && await IsDueAsync(cleanup, budget.Token)))
         {
-            await TakeBackAsync(cleanup, budget.Token).ConfigureAwait(false);
+            await TakeBackAsync(cleanup, budget.Token);
             PacemakerLog.TakenBack(node.Logger, cleanup.Kind, cleanup.Target, cleanup.While);
             throw Gone(cleanup);
         }
 
-        await changing.ConfigureAwait(false);
+        await changing;
         PacemakerLog.Mirrored(node.Logger, cleanup.Kind, cleanup.Target, cleanup.While);
     }
 
     /// <summary>Takes something back, and strikes it out after that.</summary>
     public async Task TakeBackAsync(PendingCleanup cleanup, CancellationToken cancellationToken)
     {
-        await SetAsync(cleanup, false, cancellationToken).ConfigureAwait(false);
-        await node.Store.DeleteAsync(cleanup.Key, cancellationToken).ConfigureAwait(false);
+        await SetAsync(cleanup, false, cancellationToken);
+        await node.Store.DeleteAsync(cleanup.Key, cancellationToken);
     }
 
     /// <summary>One agent at a time, by a list read after the others were done: one that came late would take back what an administrator has set since.</summary>
     private async Task TakeBackDueAsync(CancellationToken cancellationToken)
     {
-        if (await node.Store.GetLockAsync(Lock, cancellationToken).ConfigureAwait(false) is not null)
+        if (await node.Store.GetLockAsync(Lock, cancellationToken) is not null)
         {
             return;
         }
@@ -89,7 +89,7 @@ internal sealed class PendingCleanups(PacemakerContext node)
         IStoreLock held;
         try
         {
-            held = await node.Store.AcquireLockAsync(Lock, new LockHolder(node.Self.Name, "what is owed to Pacemaker"), node.Config.Agent.StateTtl, Patience, cancellationToken).ConfigureAwait(false);
+            held = await node.Store.AcquireLockAsync(Lock, new LockHolder(node.Self.Name, "what is owed to Pacemaker"), node.Config.Agent.StateTtl, Patience, cancellationToken);
         }
         catch (PgClusterException e) when (e.Reason == Reason.LockHeld)
         {
@@ -97,11 +97,11 @@ internal sealed class PendingCleanups(PacemakerContext node)
             return;
         }
 
-        await using (held.ConfigureAwait(false))
+        await using (held)
         {
-            foreach (var cleanup in await DueAsync(cancellationToken).ConfigureAwait(false))
+            foreach (var cleanup in await DueAsync(cancellationToken))
             {
-                await TakeBackAsync(cleanup, cancellationToken).ConfigureAwait(false);
+                await TakeBackAsync(cleanup, cancellationToken);
                 PacemakerLog.TakenBack(node.Logger, cleanup.Kind, cleanup.Target, cleanup.While);
             }
         }
@@ -110,9 +110,9 @@ internal sealed class PendingCleanups(PacemakerContext node)
     private async Task<IReadOnlyList<PendingCleanup>> DueAsync(CancellationToken cancellationToken)
     {
         var due = new List<PendingCleanup>();
-        foreach (var entry in (await node.Store.ListAsync(PendingCleanup.Prefix, cancellationToken).ConfigureAwait(false)).Entries)
+        foreach (var entry in (await node.Store.ListAsync(PendingCleanup.Prefix, cancellationToken)).Entries)
         {
-            if (PendingCleanup.FromJson(entry.Value) is { } cleanup && await IsDueAsync(cleanup, cancellationToken).ConfigureAwait(false))
+            if (PendingCleanup.FromJson(entry.Value) is { } cleanup && await IsDueAsync(cleanup, cancellationToken))
             {
                 due.Add(cleanup);
             }
@@ -123,7 +123,7 @@ internal sealed class PendingCleanups(PacemakerContext node)
 
     private async Task<bool> IsDueAsync(PendingCleanup cleanup, CancellationToken cancellationToken)
     {
-        var entry = await node.Store.GetAsync(cleanup.While, cancellationToken).ConfigureAwait(false);
+        var entry = await node.Store.GetAsync(cleanup.While, cancellationToken);
         return entry is null || (cleanup.Revision != 0 && entry.CreateRevision != cleanup.Revision);
     }
 

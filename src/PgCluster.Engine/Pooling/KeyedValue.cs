@@ -16,7 +16,7 @@ internal static class KeyedValueOperators
         this IAsyncEnumerable<KeyedValue> source, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         Dictionary<string, (int Generation, long Revision)> last = new(StringComparer.Ordinal);
-        await foreach (var item in source.WithCancellation(cancellationToken).ConfigureAwait(false))
+        await foreach (var item in source.WithCancellation(cancellationToken))
         {
             if (!last.TryGetValue(item.Key, out var seen) || (item.Generation, item.Revision).CompareTo(seen) > 0)
             {
@@ -38,7 +38,7 @@ internal static class KeyedValueOperators
         KeyedValue? primary = null;
         KeyedValue? redirect = null;
         WantedTarget? last = null;
-        await foreach (var item in source.WithCancellation(cancellationToken).ConfigureAwait(false))
+        await foreach (var item in source.WithCancellation(cancellationToken))
         {
             (primary, redirect) = item.Key == primaryKey ? (item, redirect) : (primary, item);
             if (primary is null || redirect is null)
@@ -61,7 +61,7 @@ internal static class KeyedValueOperators
         this IAsyncEnumerable<KeyedValue> source, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         HashSet<string> absent = new(StringComparer.Ordinal);
-        await foreach (var item in source.WithCancellation(cancellationToken).ConfigureAwait(false))
+        await foreach (var item in source.WithCancellation(cancellationToken))
         {
             if (item.Value is not null)
             {

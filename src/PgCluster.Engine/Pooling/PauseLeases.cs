@@ -106,13 +106,13 @@ internal sealed class PauseLeases(
 
         if (ending is not null)
         {
-            await ending.FirstAttempt.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await ending.FirstAttempt.WaitAsync(cancellationToken);
             return true;
         }
 
         if (id is null)
         {
-            await CommandAsync(token => console.ResumeAsync(token), cancellationToken).ConfigureAwait(false);
+            await CommandAsync(token => console.ResumeAsync(token), cancellationToken);
         }
 
         return false;
@@ -152,7 +152,7 @@ internal sealed class PauseLeases(
             }
 
             PoolingLog.Killing(logger, pooler, string.Join(", ", databases));
-            await console.KillAsync(databases, token).ConfigureAwait(false);
+            await console.KillAsync(databases, token);
             return true;
         },
         cancellationToken);
@@ -163,7 +163,7 @@ internal sealed class PauseLeases(
     /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>, naming the holder of a pause.</exception>
     public async Task<T> WhileServingAsync<T>(Func<Task<T>> work, CancellationToken cancellationToken)
     {
-        await _commands.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _commands.WaitAsync(cancellationToken);
         try
         {
             lock (_sync)
@@ -175,7 +175,7 @@ internal sealed class PauseLeases(
                 }
             }
 
-            return await work().ConfigureAwait(false);
+            return await work();
         }
         finally
         {
@@ -206,10 +206,10 @@ internal sealed class PauseLeases(
                             }
                         }
 
-                        await console.EndPauseAsync(token).ConfigureAwait(false);
+                        await console.EndPauseAsync(token);
                         return true;
                     },
-                    cancellationToken).ConfigureAwait(false);
+                    cancellationToken);
                 if (done)
                 {
                     PoolingLog.Recovered(logger, pooler);
@@ -229,7 +229,7 @@ internal sealed class PauseLeases(
                 PoolingLog.Awaited(logger, pooler, error);
             }
 
-            await Task.Delay(delay, timeProvider, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(delay, timeProvider, cancellationToken);
         }
     }
 
@@ -241,7 +241,7 @@ internal sealed class PauseLeases(
     {
         while (true)
         {
-            await _commands.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await _commands.WaitAsync(cancellationToken);
             lock (_sync)
             {
                 if (_hold is null or { Reached: true, Ending: null })
@@ -257,7 +257,7 @@ internal sealed class PauseLeases(
             }
 
             _commands.Release();
-            await Task.Delay(BetweenLooks, timeProvider, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, timeProvider, cancellationToken);
         }
     }
 
@@ -326,7 +326,7 @@ internal sealed class PauseLeases(
         {
             try
             {
-                await ending.Done.WaitAsync(ShutdownBudget, timeProvider).ConfigureAwait(false);
+                await ending.Done.WaitAsync(ShutdownBudget, timeProvider);
             }
             catch (TimeoutException)
             {
@@ -334,7 +334,7 @@ internal sealed class PauseLeases(
             }
         }
 
-        await _givenUp.CancelAsync().ConfigureAwait(false);
+        await _givenUp.CancelAsync();
         if (ending is not null)
         {
             await ending.Done.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -406,7 +406,7 @@ internal sealed class PauseLeases(
 
             try
             {
-                await previousEnd.WaitAsync(either.Token).ConfigureAwait(false);
+                await previousEnd.WaitAsync(either.Token);
             }
             catch (OperationCanceledException exception) when (!cancellationToken.IsCancellationRequested)
             {
@@ -417,8 +417,8 @@ internal sealed class PauseLeases(
         // Who extends a pause and goes away meanwhile must not take it from those who rely on it.
         return isFresh ? hold.Lease
             : extends
-            ? await ReachAsync(hold, holder, timeout, budget.Token, CancellationToken.None).ConfigureAwait(false)
-            : await ReachAsync(hold, holder, timeout, either.Token, cancellationToken).ConfigureAwait(false);
+            ? await ReachAsync(hold, holder, timeout, budget.Token, CancellationToken.None)
+            : await ReachAsync(hold, holder, timeout, either.Token, cancellationToken);
     }
 
     private async Task<PauseLease> ReachAsync(Hold hold, string holder, TimeSpan timeout, CancellationToken bounded, CancellationToken caller)
@@ -428,10 +428,10 @@ internal sealed class PauseLeases(
         using var reach = CancellationTokenSource.CreateLinkedTokenSource(bounded, hold.Aborted);
         try
         {
-            await _commands.WaitAsync(reach.Token).ConfigureAwait(false);
+            await _commands.WaitAsync(reach.Token);
             try
             {
-                await console.PauseAsync(reach.Token).ConfigureAwait(false);
+                await console.PauseAsync(reach.Token);
             }
             finally
             {
@@ -550,12 +550,12 @@ internal sealed class PauseLeases(
 
     private async Task EndAsync(Hold hold, Ending ending)
     {
-        await hold.AbortAsync().ConfigureAwait(false);
+        await hold.AbortAsync();
         for (var delay = FirstRetry; ; delay = Longer(delay))
         {
             try
             {
-                await CommandAsync(token => console.EndPauseAsync(token), _givenUp.Token).ConfigureAwait(false);
+                await CommandAsync(token => console.EndPauseAsync(token), _givenUp.Token);
                 break;
             }
             catch (OperationCanceledException) when (_givenUp.IsCancellationRequested)
@@ -597,20 +597,20 @@ internal sealed class PauseLeases(
     private Task<bool> CommandAsync(Func<CancellationToken, Task> command, CancellationToken cancellationToken) => CommandAsync(
         async token =>
         {
-            await command(token).ConfigureAwait(false);
+            await command(token);
             return true;
         },
         cancellationToken);
 
     private async Task<T> CommandAsync<T>(Func<CancellationToken, Task<T>> command, CancellationToken cancellationToken)
     {
-        await _commands.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _commands.WaitAsync(cancellationToken);
         try
         {
             using var budget = new TimeLimit(AttemptTimeout, timeProvider, cancellationToken);
             try
             {
-                return await command(budget.Token).ConfigureAwait(false);
+                return await command(budget.Token);
             }
             catch (OperationCanceledException exception) when (!cancellationToken.IsCancellationRequested)
             {
@@ -677,7 +677,7 @@ internal sealed class PauseLeases(
 
         private async Task ThrowIfFailedAsync()
         {
-            if (await _first.Task.ConfigureAwait(false) is { } error)
+            if (await _first.Task is { } error)
             {
                 throw error;
             }

@@ -18,13 +18,13 @@ internal sealed class PoolerConnections(IClusterStore store, IClusterPeers peers
     private PoolerGroup? _known;
 
     /// <summary>The poolers that lead to this cluster, as of a moment ago; read when nobody has looked yet.</summary>
-    public async ValueTask<PoolerGroup> FindAsync(CancellationToken cancellationToken) => Volatile.Read(ref _known) ?? await ReadAsync(cancellationToken).ConfigureAwait(false);
+    public async ValueTask<PoolerGroup> FindAsync(CancellationToken cancellationToken) => Volatile.Read(ref _known) ?? await ReadAsync(cancellationToken);
 
     /// <summary>The poolers that lead to this cluster: none while clients are led to another database.</summary>
     public async Task<PoolerGroup> ReadAsync(CancellationToken cancellationToken)
     {
-        var redirect = await store.GetRedirectAsync(cancellationToken).ConfigureAwait(false);
-        return redirect is { LeadsAway: true } ? PoolerGroup.None(peers) : await PoolerGroup.FindAsync(store, peers, config, cancellationToken).ConfigureAwait(false);
+        var redirect = await store.GetRedirectAsync(cancellationToken);
+        return redirect is { LeadsAway: true } ? PoolerGroup.None(peers) : await PoolerGroup.FindAsync(store, peers, config, cancellationToken);
     }
 
     /// <summary>Looks and speaks to all of them again and again, until the token ends it. Who does not answer is spoken to again sooner.</summary>
@@ -36,9 +36,9 @@ internal sealed class PoolerConnections(IClusterStore store, IClusterPeers peers
             try
             {
                 using var budget = new TimeLimit(Retry, time, cancellationToken);
-                var poolers = await ReadAsync(budget.Token).ConfigureAwait(false);
+                var poolers = await ReadAsync(budget.Token);
                 Volatile.Write(ref _known, poolers);
-                isPrepared = await poolers.PreparePauseAsync(poolers.Names, budget.Token).ConfigureAwait(false);
+                isPrepared = await poolers.PreparePauseAsync(poolers.Names, budget.Token);
             }
             catch (Exception e) when (e is PgClusterException or OperationCanceledException)
             {

@@ -56,7 +56,7 @@ internal sealed class PoolerFollower(
                 changed = _changed.Task;
             }
 
-            await changed.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await changed.WaitAsync(cancellationToken);
         }
     }
 
@@ -72,11 +72,11 @@ internal sealed class PoolerFollower(
         var pump = PumpAsync(values, newest.Writer, stop.Token);
         try
         {
-            while (await newest.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
+            while (await newest.Reader.WaitToReadAsync(cancellationToken))
             {
                 while (newest.Reader.TryRead(out var value))
                 {
-                    await ApplyUntilDoneOrNewerAsync(value, newest.Reader, cancellationToken).ConfigureAwait(false);
+                    await ApplyUntilDoneOrNewerAsync(value, newest.Reader, cancellationToken);
                 }
             }
         }
@@ -86,8 +86,8 @@ internal sealed class PoolerFollower(
         }
         finally
         {
-            await stop.CancelAsync().ConfigureAwait(false);
-            await pump.ConfigureAwait(false);
+            await stop.CancelAsync();
+            await pump;
         }
     }
 
@@ -95,7 +95,7 @@ internal sealed class PoolerFollower(
     {
         try
         {
-            await foreach (var value in values.WithCancellation(cancellationToken).ConfigureAwait(false))
+            await foreach (var value in values.WithCancellation(cancellationToken))
             {
                 newest.TryWrite(value);
             }
@@ -128,13 +128,13 @@ internal sealed class PoolerFollower(
             var attempt = TryApplyAsync(wanted, target, round.Token);
             try
             {
-                if (await WhenNewerAsync(newer, attempt).ConfigureAwait(false) || await attempt.ConfigureAwait(false))
+                if (await WhenNewerAsync(newer, attempt) || await attempt)
                 {
                     return;
                 }
 
                 var pause = Task.Delay(options.RetryInterval, timeProvider, round.Token);
-                if (await WhenNewerAsync(newer, pause).ConfigureAwait(false))
+                if (await WhenNewerAsync(newer, pause))
                 {
                     return;
                 }
@@ -143,7 +143,7 @@ internal sealed class PoolerFollower(
             }
             finally
             {
-                await round.CancelAsync().ConfigureAwait(false);
+                await round.CancelAsync();
                 await ((Task)attempt).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 await ((Task)newer).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
@@ -153,7 +153,7 @@ internal sealed class PoolerFollower(
     /// <summary>True when a newer value is there before the other task is done. Values that have ended never bring a newer one.</summary>
     private static async Task<bool> WhenNewerAsync(Task<bool> newer, Task other)
     {
-        if (await Task.WhenAny(newer, other).ConfigureAwait(false) == newer && newer.IsCompletedSuccessfully && await newer.ConfigureAwait(false))
+        if (await Task.WhenAny(newer, other) == newer && newer.IsCompletedSuccessfully && await newer)
         {
             return true;
         }
@@ -171,13 +171,13 @@ internal sealed class PoolerFollower(
         var doing = "rendering its configuration";
         try
         {
-            await config.WriteAsync(target, budget.Token).ConfigureAwait(false);
+            await config.WriteAsync(target, budget.Token);
             doing = "waiting for its answer to RELOAD";
-            var complaint = await console.ReloadAsync(budget.Token).ConfigureAwait(false);
+            var complaint = await console.ReloadAsync(budget.Token);
             IReadOnlyList<PoolerDatabase> databases;
             while (true)
             {
-                databases = await console.ShowDatabasesAsync(budget.Token).ConfigureAwait(false);
+                databases = await console.ShowDatabasesAsync(budget.Token);
                 var strays = target.StraysAmong(databases);
                 if (strays.Length == 0)
                 {
@@ -185,13 +185,13 @@ internal sealed class PoolerFollower(
                 }
 
                 doing = $"waiting for it to show the new address after RELOAD: still {strays}; its log says what is wrong with its configuration, and a database that is to lead elsewhere needs a PgBouncer of its own";
-                await Task.Delay(options.ConfirmInterval, timeProvider, budget.Token).ConfigureAwait(false);
+                await Task.Delay(options.ConfirmInterval, timeProvider, budget.Token);
             }
 
             (_failingSince, _logged) = (null, null);
             PoolingLog.Followed(logger, pooler, target.ToString(), wanted.Revision, timeProvider.GetElapsedTime(began));
             doing = "rehearsing the announced redirect";
-            var objection = wanted.Announced is { } announced ? await RehearseAsync(announced, databases, budget.Token).ConfigureAwait(false) : null;
+            var objection = wanted.Announced is { } announced ? await RehearseAsync(announced, databases, budget.Token) : null;
             Change(state => state with
             {
                 Target = target,
@@ -243,7 +243,7 @@ internal sealed class PoolerFollower(
             .ToArray();
         var objection = others.Length > 0
             ? $"it serves {string.Join(", ", others)} too, which would be led away together with {announced.SourceDatabase}"
-            : await config.ObjectionAsync(announced, cancellationToken).ConfigureAwait(false);
+            : await config.ObjectionAsync(announced, cancellationToken);
         if (objection is null)
         {
             PoolingLog.Rehearsed(logger, pooler, announced.ToString(), announced.RunId);

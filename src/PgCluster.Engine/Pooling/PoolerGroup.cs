@@ -27,7 +27,7 @@ internal sealed class PoolerGroup
     /// <summary>Those of the configuration and those that registered themselves, whose word counts.</summary>
     public static async Task<PoolerGroup> FindAsync(IClusterStore store, IClusterPeers peers, ClusterConfig config, CancellationToken cancellationToken)
     {
-        var registered = await store.ListAsync(StoreKeys.Poolers, cancellationToken).ConfigureAwait(false);
+        var registered = await store.ListAsync(StoreKeys.Poolers, cancellationToken);
         return new PoolerGroup(peers, config.Poolers.Select(p => (p.Name, Keeper: p.Keeper.ToString()))
             .Concat(registered.Entries.Select(e => PoolerRegistration.FromJson(e.Value)).OfType<PoolerInfo>().Select(p => (p.Name, p.Keeper)))
             .GroupBy(p => p.Name, StringComparer.Ordinal).ToDictionary(g => g.Key, g => g.Last().Keeper, StringComparer.Ordinal));
@@ -40,7 +40,7 @@ internal sealed class PoolerGroup
     /// <summary>Has their keepers open what a pause needs, so that no pooler's clients wait for that at another one. False when one could not: its pause will say why.</summary>
     public async Task<bool> PreparePauseAsync(IEnumerable<string> poolers, CancellationToken cancellationToken)
     {
-        var all = Task.WhenAll(poolers.Select(async name => await Keeper(name).PreparePauseAsync(cancellationToken).ConfigureAwait(false)));
+        var all = Task.WhenAll(poolers.Select(async name => await Keeper(name).PreparePauseAsync(cancellationToken)));
         await all.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return all.IsCompletedSuccessfully;
     }
@@ -51,14 +51,14 @@ internal sealed class PoolerGroup
 
     /// <summary>Ends the pauses of that id, and says of how many poolers. A pause of somebody else stays.</summary>
     public async Task<string> ResumeAsync(IReadOnlyCollection<string> poolers, string leaseId, CancellationToken cancellationToken) =>
-        Describe(poolers.Count, await WhichAsync(poolers, async name => !await ResumeAsync(name, leaseId, cancellationToken).ConfigureAwait(false)).ConfigureAwait(false));
+        Describe(poolers.Count, await WhichAsync(poolers, async name => !await ResumeAsync(name, leaseId, cancellationToken)));
 
     /// <summary>Ends the pause of that id; false when the pooler is in one of somebody else.</summary>
     public async Task<bool> ResumeAsync(string pooler, string leaseId, CancellationToken cancellationToken)
     {
         try
         {
-            await Keeper(pooler).ResumeAsync(leaseId, cancellationToken).ConfigureAwait(false);
+            await Keeper(pooler).ResumeAsync(leaseId, cancellationToken);
             return true;
         }
         catch (PgClusterException e) when (e.Reason == Reason.LockHeld)
@@ -81,13 +81,13 @@ internal sealed class PoolerGroup
         {
             try
             {
-                return await Keeper(name).GetAsync(budget.Token).ConfigureAwait(false) is { State: PoolerState.Active, Obstacle: null };
+                return await Keeper(name).GetAsync(budget.Token) is { State: PoolerState.Active, Obstacle: null };
             }
             catch (Exception e) when (e is PgClusterException or OperationCanceledException)
             {
                 return false;
             }
-        }).ConfigureAwait(false);
+        });
         cancellationToken.ThrowIfCancellationRequested();
         if (serving.Count > 0)
         {
@@ -97,18 +97,18 @@ internal sealed class PoolerGroup
 
     /// <summary>Returns when each pooler itself says that it leads there; with the names of those whose keeper cannot tell.</summary>
     public Task<IReadOnlyList<string>> ConfirmTargetAsync(IReadOnlyCollection<string> poolers, PoolerTarget target, CancellationToken cancellationToken) =>
-        WhichAsync(poolers, async name => !await Keeper(name).ConfirmTargetAsync(target, cancellationToken).ConfigureAwait(false));
+        WhichAsync(poolers, async name => !await Keeper(name).ConfirmTargetAsync(target, cancellationToken));
 
     private static async Task<IReadOnlyList<string>> WhichAsync(IReadOnlyCollection<string> poolers, Func<string, Task<bool>> question)
     {
         var which = new ConcurrentBag<string>();
         await AtOnce.EachAsync(poolers, async name =>
         {
-            if (await question(name).ConfigureAwait(false))
+            if (await question(name))
             {
                 which.Add(name);
             }
-        }).ConfigureAwait(false);
+        });
         return [.. which.Order(StringComparer.Ordinal)];
     }
 }

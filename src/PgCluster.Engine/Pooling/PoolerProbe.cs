@@ -23,7 +23,7 @@ internal sealed class PoolerProbe(
         using var budget = new TimeLimit(timeout, timeProvider, cancellationToken);
         try
         {
-            return Describe(_identity, await _console.LookAsync(budget.Token).ConfigureAwait(false), keeper.Status);
+            return Describe(_identity, await _console.LookAsync(budget.Token), keeper.Status);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

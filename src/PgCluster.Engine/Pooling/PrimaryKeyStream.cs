@@ -37,10 +37,10 @@ internal sealed class PrimaryKeyStream(
         {
             while (true)
             {
-                await Task.Delay(pollInterval, time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(pollInterval, time, cancellationToken);
                 try
                 {
-                    Write(await loop.ReadAsync(cancellationToken).ConfigureAwait(false));
+                    Write(await loop.ReadAsync(cancellationToken));
                 }
                 catch (PgClusterException e)
                 {

@@ -30,7 +30,7 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
     public void Begin() => _pauses = PauseAllAsync();
 
     /// <summary>Completes when every pooler that was asked has paused, or cannot be; throws nothing.</summary>
-    public async Task StandsAsync() => await Task.WhenAll((await _pauses.ConfigureAwait(false)).Select(pause => pause.Call)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    public async Task StandsAsync() => await Task.WhenAll((await _pauses).Select(pause => pause.Call)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>
     /// Resumes each pooler as soon as it says itself that it leads to the new primary, and drops what waits for the old one; at once when there is none. A pause that
@@ -40,7 +40,7 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
     {
         // Read once for all, while the last of them are still being paused.
         var leading = target is null ? null : ReadLeadingAsync();
-        var ends = (await _pauses.ConfigureAwait(false))
+        var ends = (await _pauses)
             .Select(pause => (pause.Pooler, End: leading is null ? GiveUpAsync(pause) : FinishAsync(pause, target!, leading))).ToArray();
         await Task.WhenAll(ends.Select(e => e.End)).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         var failed = ends.Where(e => !e.End.IsCompletedSuccessfully)
@@ -53,15 +53,15 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
         using var budget = new CancellationTokenSource(config.Failover.ResumeTimeout, time);
 
         // A request that is still on its way must not arrive after the resume. Its keeper lifts what a caller who left has asked for.
-        await pause.CancelAsync().ConfigureAwait(false);
-        await pause.Keeper.ResumeAsync(_leaseId, budget.Token).ConfigureAwait(false);
+        await pause.CancelAsync();
+        await pause.Keeper.ResumeAsync(_leaseId, budget.Token);
     }
 
     /// <summary>The poolers that lead to this cluster now.</summary>
     private async Task<IReadOnlyCollection<string>> ReadLeadingAsync()
     {
         using var budget = new CancellationTokenSource(config.Failover.PauseExpiry, time);
-        return (await contacts.ReadAsync(budget.Token).ConfigureAwait(false)).Names;
+        return (await contacts.ReadAsync(budget.Token)).Names;
     }
 
     private async Task FinishAsync(Pause pause, PoolerTarget target, Task<IReadOnlyCollection<string>> leading)
@@ -72,23 +72,23 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
         {
             // A pooler that says it leads there needs no word of the store, which is busy now.
             var confirmed = pause.Keeper.ConfirmTargetAsync(target, asking.Token);
-            await Task.WhenAny(confirmed, leading).ConfigureAwait(false);
+            await Task.WhenAny(confirmed, leading);
             try
             {
-                if (confirmed.IsCompletedSuccessfully || (await leading.ConfigureAwait(false)).Contains(pause.Pooler))
+                if (confirmed.IsCompletedSuccessfully || (await leading).Contains(pause.Pooler))
                 {
-                    await confirmed.ConfigureAwait(false);
+                    await confirmed;
                 }
             }
             finally
             {
-                await asking.CancelAsync().ConfigureAwait(false);
+                await asking.CancelAsync();
             }
         }
 
         // For good: the lost leader's agent may be about to ask for the same pause, and would not live to end it.
-        await pause.Keeper.FinishAsync(_leaseId, budget.Token).ConfigureAwait(false);
-        await pause.CancelAsync().ConfigureAwait(false);
+        await pause.Keeper.FinishAsync(_leaseId, budget.Token);
+        await pause.CancelAsync();
         _ = Task.Run(() => DropStraysAsync(pause.Keeper, target), CancellationToken.None);
     }
 
@@ -98,7 +98,7 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
         using var budget = new CancellationTokenSource(config.Failover.PauseExpiry, time);
         try
         {
-            await keeper.DropStraysAsync(target, budget.Token).ConfigureAwait(false);
+            await keeper.DropStraysAsync(target, budget.Token);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
@@ -111,7 +111,7 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
         using var budget = new CancellationTokenSource(config.Etcd.Timeout, time);
         try
         {
-            var poolers = await contacts.FindAsync(budget.Token).ConfigureAwait(false);
+            var poolers = await contacts.FindAsync(budget.Token);
             return [.. poolers.Names.Select(name => new Pause(name, poolers.Keeper(name), PauseAsync))];
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
@@ -121,7 +121,7 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
     }
 
     private async Task PauseAsync(IPoolerAgent keeper, CancellationToken cancellationToken) =>
-        await keeper.PauseAsync(_leaseId, holder, config.Failover.PauseTimeout, config.Failover.PauseExpiry, cancellationToken).ConfigureAwait(false);
+        await keeper.PauseAsync(_leaseId, holder, config.Failover.PauseTimeout, config.Failover.PauseExpiry, cancellationToken);
 
 #pragma warning disable CA1001 // A token source without a timer holds nothing.
     private sealed class Pause
@@ -146,7 +146,7 @@ internal sealed class PromotionPause(PoolerConnections contacts, ClusterConfig c
         {
             if (!Call.IsCompleted)
             {
-                await _left.CancelAsync().ConfigureAwait(false);
+                await _left.CancelAsync();
             }
 
             await Call.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -33,10 +33,10 @@ internal sealed class TemplateWatch(
             {
                 if (running is null || Mistake is not null || look % LooksPerQuestion == 0)
                 {
-                    running = await AskAsync(cancellationToken).ConfigureAwait(false);
+                    running = await AskAsync(cancellationToken);
                 }
 
-                Note(await config.MistakeAsync(primaries, running, cancellationToken).ConfigureAwait(false));
+                Note(await config.MistakeAsync(primaries, running, cancellationToken));
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {
@@ -52,7 +52,7 @@ internal sealed class TemplateWatch(
         using var budget = new TimeLimit(timeout, timeProvider, cancellationToken);
         try
         {
-            return await console.ShowConfigAsync(budget.Token).ConfigureAwait(false);
+            return await console.ShowConfigAsync(budget.Token);
         }
         catch (Exception e) when (e is PgClusterException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
         {

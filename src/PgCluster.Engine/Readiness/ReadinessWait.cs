@@ -38,7 +38,7 @@ internal sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapsh
             {
                 try
                 {
-                    var found = await look(budget.Token).ConfigureAwait(false);
+                    var found = await look(budget.Token);
                     last = [.. Chosen(found.View, names).Select(n => ReadinessRule.Judge(found, n, condition))];
                     looked(last);
                     if (last.All(n => n.IsReady))
@@ -52,7 +52,7 @@ internal sealed class ReadinessWait(Func<CancellationToken, Task<ReadinessSnapsh
                     silence = e.Message;
                 }
 
-                await Task.Delay(Poll, time, budget.Token).ConfigureAwait(false);
+                await Task.Delay(Poll, time, budget.Token);
             }
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested && budget.IsOver)

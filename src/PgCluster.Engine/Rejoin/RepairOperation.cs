@@ -18,9 +18,9 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
-        var view = await Observer.ObserveAsync(cancellationToken).ConfigureAwait(false);
+        var view = await Observer.ObserveAsync(cancellationToken);
         return Decide(RepairChecks.BeforeInspection(view, request)
-            ?? RepairChecks.Assess(view, request, await InspectAsync(view.Primary!.Name, cancellationToken).ConfigureAwait(false)));
+            ?? RepairChecks.Assess(view, request, await InspectAsync(view.Primary!.Name, cancellationToken)));
     }
 
     public OperationPlan Decide(RepairPlan judged) => MakePlan((_judged = judged).Operation, () =>
@@ -44,7 +44,7 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
-        var report = await base.RunStepsAsync(observer, cancellationToken).ConfigureAwait(false);
+        var report = await base.RunStepsAsync(observer, cancellationToken);
         return report with { Outcome = OutcomeAfter(report, step => step.Node == request.Node), Timeline = Details.UpstreamTimeline };
     }
 
@@ -53,7 +53,7 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
         using var budget = new TimeLimit(Options.FollowTimeout, Time, cancellationToken);
         try
         {
-            return await Peers.Node(request.Node).InspectRejoinAsync(AddressOf(leader), budget.Token).ConfigureAwait(false);
+            return await Peers.Node(request.Node).InspectRejoinAsync(AddressOf(leader), budget.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -66,13 +66,13 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
     {
         if (Config.Manager == ClusterManager.Pacemaker)
         {
-            var primary = await ServerOfAsync(Details.Upstream!, cancellationToken).ConfigureAwait(false);
+            var primary = await ServerOfAsync(Details.Upstream!, cancellationToken);
             return primary is { Role: NodeRole.Primary, State: NodeState.Running } && primary.Timeline == Details.UpstreamTimeline
                 ? string.Create(CultureInfo.InvariantCulture, $"{Details.Upstream} is the primary on timeline {primary.Timeline}")
                 : throw new PgClusterException(Reason.PlanStale, $"{Details.Upstream} is {primary.Role} and {primary.State} on timeline {primary.Timeline} now, the plan is for timeline {Details.UpstreamTimeline}") { Target = Details.Name };
         }
 
-        var leader = await Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false);
+        var leader = await Store.GetLeaderAsync(cancellationToken);
         return leader?.Node == Details.Upstream && leader!.Timeline == Details.UpstreamTimeline
             ? string.Create(CultureInfo.InvariantCulture, $"{leader.Node} leads on timeline {leader.Timeline}")
             : throw new PgClusterException(Reason.PlanStale, $"{leader?.Node ?? "nobody"} leads now, the plan is for a standby of {Details.Upstream} on timeline {Details.UpstreamTimeline}") { Target = Details.Name };
@@ -84,7 +84,7 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
             request.Method,
             Details.Method switch { RepairMethod.Follow => RejoinMethod.Follow, RepairMethod.Rewind => RejoinMethod.Rewind, _ => RejoinMethod.Clone },
             Details.DiscardedBytes, Details.KeepCopy);
-        var outcome = await Peers.Node(Details.Name).RejoinAsync(Token, AddressOf(Details.Upstream!), order, cancellationToken).ConfigureAwait(false);
+        var outcome = await Peers.Node(Details.Name).RejoinAsync(Token, AddressOf(Details.Upstream!), order, cancellationToken);
         return $"{outcome.Method}: {Details.Why}{(outcome.KeptDirectory is { } kept ? $"; what was discarded is in {kept}" : "")}";
     }
 
@@ -94,13 +94,13 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
         var wanted = string.Create(CultureInfo.InvariantCulture, $"{upstream.Host}:{upstream.Port}");
         while (true)
         {
-            var now = await ServerOfAsync(Details.Name, cancellationToken).ConfigureAwait(false);
+            var now = await ServerOfAsync(Details.Name, cancellationToken);
             if (now is { Role: NodeRole.Standby, State: NodeState.Running } && now.UpstreamAddress == wanted && now.Timeline >= Details.UpstreamTimeline)
             {
                 return now.Evidence;
             }
 
-            await Task.Delay(BetweenLooks, Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, Time, cancellationToken);
         }
     }
 }

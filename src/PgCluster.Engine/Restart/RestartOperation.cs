@@ -32,7 +32,7 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
     private TimeSpan ToRestart => CheckpointTimeout + Options.RestartTimeout + Options.FollowTimeout;
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
-        Decide(await Observer.ObserveForRestartAsync(cancellationToken).ConfigureAwait(false));
+        Decide(await Observer.ObserveForRestartAsync(cancellationToken));
 
     public OperationPlan Decide(ClusterView view)
     {
@@ -42,11 +42,11 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
-        var report = await base.RunStepsAsync(observer, cancellationToken).ConfigureAwait(false);
+        var report = await base.RunStepsAsync(observer, cancellationToken);
         return report with
         {
             Outcome = OutcomeAfter(report, step => step.Name == "restart"),
-            NewPrimary = await LeaderNowAsync().ConfigureAwait(false) ?? Primary,
+            NewPrimary = await LeaderNowAsync() ?? Primary,
         };
     }
 
@@ -92,7 +92,7 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
         using var budget = new CancellationTokenSource(Config.Etcd.Timeout, Time);
         try
         {
-            return (await Store.GetLeaderAsync(budget.Token).ConfigureAwait(false))?.Node;
+            return (await Store.GetLeaderAsync(budget.Token))?.Node;
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
@@ -102,22 +102,22 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
 
     private async Task<string> RecheckAsync(string[] toPause, CancellationToken cancellationToken)
     {
-        _leader = await Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false);
+        _leader = await Store.GetLeaderAsync(cancellationToken);
         if (_leader?.Node != Primary)
         {
             throw new PgClusterException(Reason.PlanStale, $"{_leader?.Node ?? "nobody"} leads now, the plan is for a cluster that {Primary} leads");
         }
 
-        _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken).ConfigureAwait(false);
-        var redirect = await Store.GetRedirectAsync(cancellationToken).ConfigureAwait(false);
+        _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken);
+        var redirect = await Store.GetRedirectAsync(cancellationToken);
         if (Plan.Node!.Split(',').Contains(Primary) && redirect is not { LeadsAway: true })
         {
-            await _poolers.RefuseUnplannedAsync(toPause, Options, Time, cancellationToken).ConfigureAwait(false);
+            await _poolers.RefuseUnplannedAsync(toPause, Options, Time, cancellationToken);
         }
 
         foreach (var name in Plan.Node.Split(','))
         {
-            var server = await ServerOfAsync(name, cancellationToken).ConfigureAwait(false);
+            var server = await ServerOfAsync(name, cancellationToken);
             if (server.State != NodeState.Running || (server.Role == NodeRole.Primary) != (name == Primary))
             {
                 throw new PgClusterException(Reason.PlanStale, $"{name} is {server.Role} and {server.State} now: {server.Evidence}") { Target = name };
@@ -130,19 +130,19 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
     private async Task<string> PauseAsync(string[] poolers, CancellationToken cancellationToken)
     {
         _pausedAt = Time.GetTimestamp();
-        await Poolers.PauseAsync(poolers, PauseId, Actor, Options, cancellationToken).ConfigureAwait(false);
+        await Poolers.PauseAsync(poolers, PauseId, Actor, Options, cancellationToken);
         return string.Create(CultureInfo.InvariantCulture, $"{poolers.Length} poolers, each for {Options.PauseExpiry.TotalSeconds:0.###} s at most");
     }
 
     private async Task<string> ResumeAsync(string[] poolers, CancellationToken cancellationToken)
     {
-        var now = await Store.GetLeaderAsync(cancellationToken).ConfigureAwait(false);
+        var now = await Store.GetLeaderAsync(cancellationToken);
         if (now?.Term != _leader!.Term)
         {
             return $"left to {now?.Node ?? "whoever leads next"}: {Primary} does not lead any more";
         }
 
-        var resumed = await Poolers.ResumeAsync(poolers, PauseId, cancellationToken).ConfigureAwait(false);
+        var resumed = await Poolers.ResumeAsync(poolers, PauseId, cancellationToken);
         return string.Create(CultureInfo.InvariantCulture, $"{resumed}, {Time.GetElapsedTime(_pausedAt).TotalMilliseconds:0} ms after the pause began");
     }
 
@@ -152,11 +152,11 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
         using var budget = new CancellationTokenSource(ToRestart, Time);
         if (node != Primary || _synchronous == 0)
         {
-            _synchronous = await CountSynchronousAsync(budget.Token).ConfigureAwait(false);
+            _synchronous = await CountSynchronousAsync(budget.Token);
         }
 
-        await Peers.Node(node).RestartServerAsync(Token, budget.Token).ConfigureAwait(false);
-        var now = await ServerOfAsync(node, budget.Token).ConfigureAwait(false);
+        await Peers.Node(node).RestartServerAsync(Token, budget.Token);
+        var now = await ServerOfAsync(node, budget.Token);
         return string.Create(CultureInfo.InvariantCulture, $"postmaster {now.PostmasterPid}{(now.PendingSettings.Count > 0 ? $"; {now.PendingSettings.Count} settings still wait for a restart" : "")}");
     }
 
@@ -164,7 +164,7 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
     {
         while (true)
         {
-            var primary = await ServerOfAsync(Primary, cancellationToken).ConfigureAwait(false);
+            var primary = await ServerOfAsync(Primary, cancellationToken);
             var missing = standbys.Where(s => !primary.Standbys.Any(p => p.Name == s && p.State == "streaming")).ToArray();
             var synchronous = Synchronous(primary);
             if (missing.Length == 0 && synchronous >= _synchronous)
@@ -172,12 +172,12 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
                 return string.Create(CultureInfo.InvariantCulture, $"{string.Join(", ", standbys)} {(standbys.Length == 1 ? "streams" : "stream")}, {synchronous} synchronous");
             }
 
-            await Task.Delay(BetweenLooks, Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(BetweenLooks, Time, cancellationToken);
         }
     }
 
     private async Task<int> CountSynchronousAsync(CancellationToken cancellationToken) =>
-        Synchronous(await ServerOfAsync(Primary, cancellationToken).ConfigureAwait(false));
+        Synchronous(await ServerOfAsync(Primary, cancellationToken));
 
     private static int Synchronous(PostgresStatus primary) => primary.Standbys.Count(s => s.SyncState is SyncState.Sync or SyncState.Quorum);
 }

@@ -42,7 +42,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         _end = cancellationToken;
         try
         {
-            await LoopAsync(cancellationToken).ConfigureAwait(false);
+            await LoopAsync(cancellationToken);
         }
         finally
         {
@@ -56,7 +56,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         {
             try
             {
-                await LookAsync(cancellationToken).ConfigureAwait(false);
+                await LookAsync(cancellationToken);
             }
             catch (PgClusterException e)
             {
@@ -69,7 +69,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
                 NodeLog.Defect(_node.Logger, e);
             }
 
-            await Task.Delay(_node.Time.OnBeat(_node.Config.Agent.ProbeInterval), _node.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(_node.Time.OnBeat(_node.Config.Agent.ProbeInterval), _node.Time, cancellationToken);
         }
     }
 
@@ -78,13 +78,13 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
     {
         var request = RoleTargets.Of(_node.Config, asked.MaxSteps == 0 ? RoleRounds.MostSteps : asked.MaxSteps) ?? throw new PgClusterException(
             Reason.InvalidConfiguration, "synchronous.mode is manual, so that the list of synchronous standbys is yours and with it the roles: set it to availability, protection or performance to have them adjusted");
-        await _one.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _one.WaitAsync(cancellationToken);
         try
         {
             var status = Leading
                 ?? throw new PgClusterException(Reason.PlanStale, $"{_node.Self.Name} does not lead, or its server does not run: roles are the leader's to adjust") { Target = _node.Self.Name };
-            var members = await ObserveAsync(status, cancellationToken).ConfigureAwait(false);
-            var plan = await AdjustAsync(status, members, request, asked, cancellationToken).ConfigureAwait(false);
+            var members = await ObserveAsync(status, cancellationToken);
+            var plan = await AdjustAsync(status, members, request, asked, cancellationToken);
             if (!asked.PlanOnly)
             {
                 Tell(plan);
@@ -108,7 +108,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
             return;
         }
 
-        await _one.WaitAsync(cancellationToken).ConfigureAwait(false);
+        await _one.WaitAsync(cancellationToken);
         try
         {
             if (Leading is not { } status)
@@ -118,13 +118,13 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
                 return;
             }
 
-            var members = await ObserveAsync(status, cancellationToken).ConfigureAwait(false);
+            var members = await ObserveAsync(status, cancellationToken);
             if (!_rounds.IsDue(members, Now, _node.Config.Roles.AdjustmentInterval))
             {
                 return;
             }
 
-            var plan = await AdjustAsync(status, members, request, new RoleAdjustmentRequest { Actor = $"agent of {_node.Self.Name}" }, cancellationToken).ConfigureAwait(false);
+            var plan = await AdjustAsync(status, members, request, new RoleAdjustmentRequest { Actor = $"agent of {_node.Self.Name}" }, cancellationToken);
             _rounds = RoleRounds.After(members, Now);
             Tell(plan);
             if (!plan.Warnings.SequenceEqual(_warned))
@@ -152,7 +152,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         if (_term != term)
         {
             // What is at hand may be older than the leadership, or not there yet: whoever has a role on record must not be taken for one that has yet to come.
-            watch.Last = await _node.Store.GetRolesAsync(cancellationToken).ConfigureAwait(false);
+            watch.Last = await _node.Store.GetRolesAsync(cancellationToken);
             _online.Clear();
             (_term, _rounds) = (term, RoleRounds.None);
         }
@@ -201,7 +201,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         PostgresStatus status, IReadOnlyList<RoleMember> members, RoleRequest request, RoleAdjustmentRequest asked, CancellationToken cancellationToken)
     {
         var (began, clock) = (_node.Time.GetUtcNow(), _node.Time.GetTimestamp());
-        var entry = await _node.Store.GetAsync(StoreKeys.Roles, cancellationToken).ConfigureAwait(false);
+        var entry = await _node.Store.GetAsync(StoreKeys.Roles, cancellationToken);
         var recorded = RoleRecord.FromJson(entry?.Value);
         var plan = RolePlanner.Balance([.. members.Select(m => m with { Role = RoleOf(m.Name, recorded, status) })], request);
         var record = new RoleRecord(_node.Self.Name, plan.Members.ToDictionary(m => m.Node, m => m.After, StringComparer.Ordinal), began);
@@ -217,7 +217,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
                     new StoreOperation.Put(StoreKeys.Roles, record.ToJson()),
                     .. plan.Changes.Count == 0 ? (StoreOperation[])[] : [Entry(plan, asked, began, _node.Time.GetElapsedTime(clock))],
                 ],
-                cancellationToken).ConfigureAwait(false)
+                cancellationToken)
             : null;
         if (commit is not { Succeeded: true })
         {
@@ -225,7 +225,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         }
 
         watch.Last = record;
-        await OperationHistory.TrimAsync(_node.Store, cancellationToken).ConfigureAwait(false);
+        await OperationHistory.TrimAsync(_node.Store, cancellationToken);
         foreach (var change in plan.Changes)
         {
             LogChanged(change.Node, change.From, change.To, change.Why);
@@ -251,7 +251,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
             await before.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (ReferenceEquals(Volatile.Read(ref _last), plan))
             {
-                await RunAsync(hook, plan, _end).ConfigureAwait(false);
+                await RunAsync(hook, plan, _end);
             }
         }
     }
@@ -260,7 +260,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
     {
         try
         {
-            await hook.RunAsync(plan, cancellationToken).ConfigureAwait(false);
+            await hook.RunAsync(plan, cancellationToken);
         }
         catch (PgClusterException e)
         {

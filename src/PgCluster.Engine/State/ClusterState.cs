@@ -60,7 +60,7 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
             keys.Primary, StoreKeys.Leader, StoreKeys.LastLeader, StoreKeys.LeaderHeartbeat, StoreKeys.Operation,
             StoreKeys.Synchronous, StoreKeys.Cluster, StoreKeys.Redirect, StoreKeys.Suspended, .. more,
         ];
-        return new(keys, await store.GetSnapshotAsync(small, StoreKeys.SuspendedNodes, keys.Lock, cancellationToken).ConfigureAwait(false));
+        return new(keys, await store.GetSnapshotAsync(small, StoreKeys.SuspendedNodes, keys.Lock, cancellationToken));
     }
 
     /// <summary>The condition that a key still is as it was read.</summary>
@@ -73,7 +73,7 @@ internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
         foreach (var entry in snapshot.Entries)
         {
             var until = entry.Key == StoreKeys.Suspended ? Suspension.FromJson(entry.Value)?.Until : IsSuspendedNode(entry) ? NodeSuspensions.FromJson(entry.Value)?.Until : null;
-            if (!await SuspensionEnd.TryAsync(store, entry, until, time, cancellationToken).ConfigureAwait(false))
+            if (!await SuspensionEnd.TryAsync(store, entry, until, time, cancellationToken))
             {
                 standing.Add(entry);
             }

@@ -27,12 +27,12 @@ internal sealed class KeyLoop(IClusterStore store, string key, bool isPrefix, Ti
         {
             try
             {
-                await UntilGapAsync(seen, cancellationToken).ConfigureAwait(false);
+                await UntilGapAsync(seen, cancellationToken);
             }
             catch (PgClusterException e)
             {
                 failed(e);
-                await Task.Delay(retry, time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(retry, time, cancellationToken);
             }
         }
     }
@@ -44,7 +44,7 @@ internal sealed class KeyLoop(IClusterStore store, string key, bool isPrefix, Ti
         try
         {
             // A range also for one key: it says at which revision an absent key was absent.
-            var range = await store.ListAsync(key, budget.Token).ConfigureAwait(false);
+            var range = await store.ListAsync(key, budget.Token);
             return new(range with { Entries = [.. range.Entries.Where(e => isPrefix || e.Key == key)] });
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
@@ -56,18 +56,17 @@ internal sealed class KeyLoop(IClusterStore store, string key, bool isPrefix, Ti
     private async Task UntilGapAsync(Func<StoreEvent, Task> seen, CancellationToken cancellationToken)
     {
         // Read first, then watch from the next revision: nothing between the two is lost.
-        var current = await ReadAsync(cancellationToken).ConfigureAwait(false);
-        var watch = await store.WatchAsync(key, isPrefix, current.Revision + 1, cancellationToken).ConfigureAwait(false);
-        await using var closing = watch.ConfigureAwait(false);
-        await seen(current).ConfigureAwait(false);
-        await foreach (var change in watch.ReadAllAsync(cancellationToken).ConfigureAwait(false))
+        var current = await ReadAsync(cancellationToken);
+        await using var watch = await store.WatchAsync(key, isPrefix, current.Revision + 1, cancellationToken);
+        await seen(current);
+        await foreach (var change in watch.ReadAllAsync(cancellationToken))
         {
             if (change is StoreEvent.Gap)
             {
                 return;
             }
 
-            await seen(change).ConfigureAwait(false);
+            await seen(change);
         }
 
         cancellationToken.ThrowIfCancellationRequested();

@@ -18,15 +18,15 @@ internal static class Loops
         }));
         try
         {
-            await foreach (var item in channel.Reader.ReadAllAsync(CancellationToken.None).ConfigureAwait(false))
+            await foreach (var item in channel.Reader.ReadAllAsync(CancellationToken.None))
             {
                 yield return item;
             }
         }
         finally
         {
-            await stop.CancelAsync().ConfigureAwait(false);
-            await loops.ConfigureAwait(false);
+            await stop.CancelAsync();
+            await loops;
         }
     }
 }

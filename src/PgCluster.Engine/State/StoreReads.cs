@@ -13,29 +13,29 @@ internal static class StoreReads
 {
     /// <summary>Who leads.</summary>
     public static async Task<LeaderRecord?> GetLeaderAsync(this IClusterStore store, CancellationToken cancellationToken) =>
-        LeaderRecord.FromJson((await store.GetAsync(StoreKeys.Leader, cancellationToken).ConfigureAwait(false))?.Value);
+        LeaderRecord.FromJson((await store.GetAsync(StoreKeys.Leader, cancellationToken))?.Value);
 
     /// <summary>Who led last.</summary>
     public static async Task<LastLeader?> GetLastLeaderAsync(this IClusterStore store, CancellationToken cancellationToken) =>
-        LastLeader.FromJson((await store.GetAsync(StoreKeys.LastLeader, cancellationToken).ConfigureAwait(false))?.Value);
+        LastLeader.FromJson((await store.GetAsync(StoreKeys.LastLeader, cancellationToken))?.Value);
 
     /// <summary>The decision of the current or last operation.</summary>
     public static async Task<OperationDecision?> GetOperationAsync(this IClusterStore store, CancellationToken cancellationToken) =>
-        OperationDecision.FromJson((await store.GetAsync(StoreKeys.Operation, cancellationToken).ConfigureAwait(false))?.Value);
+        OperationDecision.FromJson((await store.GetAsync(StoreKeys.Operation, cancellationToken))?.Value);
 
     /// <summary>The synchronous policies in force.</summary>
     public static async Task<SynchronousPolicyRecord?> GetSynchronousAsync(this IClusterStore store, CancellationToken cancellationToken) =>
-        SynchronousPolicyRecord.FromJson((await store.GetAsync(StoreKeys.Synchronous, cancellationToken).ConfigureAwait(false))?.Value);
+        SynchronousPolicyRecord.FromJson((await store.GetAsync(StoreKeys.Synchronous, cancellationToken))?.Value);
 
     /// <summary>Another database that clients move to, or have moved to.</summary>
     public static async Task<Redirect?> GetRedirectAsync(this IClusterStore store, CancellationToken cancellationToken) =>
-        Redirect.FromJson((await store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false))?.Value);
+        Redirect.FromJson((await store.GetAsync(StoreKeys.Redirect, cancellationToken))?.Value);
 
     /// <summary>Which role each node has.</summary>
     public static async Task<RoleRecord?> GetRolesAsync(this IClusterStore store, CancellationToken cancellationToken) =>
-        RoleRecord.FromJson((await store.GetAsync(StoreKeys.Roles, cancellationToken).ConfigureAwait(false))?.Value);
+        RoleRecord.FromJson((await store.GetAsync(StoreKeys.Roles, cancellationToken))?.Value);
 
     /// <summary>The latest report of every agent that runs.</summary>
     public static async Task<IReadOnlyList<NodeReport>> GetReportsAsync(this IClusterStore store, CancellationToken cancellationToken) =>
-        [.. (await store.ListAsync(StoreKeys.Nodes, cancellationToken).ConfigureAwait(false)).Entries.Select(e => NodeReport.FromJson(e.Value)).OfType<NodeReport>()];
+        [.. (await store.ListAsync(StoreKeys.Nodes, cancellationToken)).Entries.Select(e => NodeReport.FromJson(e.Value)).OfType<NodeReport>()];
 }

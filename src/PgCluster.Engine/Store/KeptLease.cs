@@ -12,10 +12,10 @@ internal sealed class KeptLease(IClusterStore store, TimeSpan timeToLive)
     {
         if (!IsAlive)
         {
-            await EndAsync().ConfigureAwait(false);
+            await EndAsync();
         }
 
-        return Current ??= await store.GrantLeaseAsync(timeToLive, cancellationToken).ConfigureAwait(false);
+        return Current ??= await store.GrantLeaseAsync(timeToLive, cancellationToken);
     }
 
     /// <summary>Takes the keys away, unless a successor goes on writing them.</summary>

@@ -80,15 +80,15 @@ internal sealed class PoolerRoute : IClientRoute
         _lock ??= await _store.AcquireLockAsync(
             _keys.Lock,
             new LockHolder(_holder, _back ? $"switchover back from {_redirect}" : $"switchover of {_redirect.SourceDatabase} to {_redirect}"),
-            _config.Failover.LockTtl, _config.Failover.LockTimeout, cancellationToken).ConfigureAwait(false);
-        var current = MemberOverlay.Apply(_config, await Members.ReadAsync(_store, cancellationToken).ConfigureAwait(false));
-        _poolers = await PoolerGroup.FindAsync(_store, _peers, current, cancellationToken).ConfigureAwait(false);
+            _config.Failover.LockTtl, _config.Failover.LockTimeout, cancellationToken);
+        var current = MemberOverlay.Apply(_config, await Members.ReadAsync(_store, cancellationToken));
+        _poolers = await PoolerGroup.FindAsync(_store, _peers, current, cancellationToken);
         if (_poolers.Names.Count == 0)
         {
             throw new PgClusterException(Reason.PoolerNotFound, $"cluster {_config.Name} has no pooler that its clients could be led by");
         }
 
-        var entry = await _store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false);
+        var entry = await _store.GetAsync(StoreKeys.Redirect, cancellationToken);
         _standing = Redirect.FromJson(entry?.Value);
         if (_back)
         {
@@ -107,13 +107,13 @@ internal sealed class PoolerRoute : IClientRoute
                 throw new PgClusterException(Reason.PreflightFailed, $"the clients of {_config.Name} have left it already: they are led to {Now(entry)}");
             }
 
-            var identity = await _store.GetAsync(StoreKeys.Cluster, cancellationToken).ConfigureAwait(false);
+            var identity = await _store.GetAsync(StoreKeys.Cluster, cancellationToken);
             _redirect = RouteRule.Decide(_redirect, before, Servers, current, ClusterIdentity.FromJson(identity?.Value)?.SystemIdentifier);
         }
 
         await AtOnce.EachAsync(_poolers.Names, async name =>
         {
-            var pooler = await _poolers.Keeper(name).GetAsync(cancellationToken).ConfigureAwait(false);
+            var pooler = await _poolers.Keeper(name).GetAsync(cancellationToken);
             if (pooler.State != PoolerState.Active)
             {
                 throw new PgClusterException(Reason.PreflightFailed, $"it is {pooler.State} already: {pooler.Evidence}") { Target = name };
@@ -128,7 +128,7 @@ internal sealed class PoolerRoute : IClientRoute
             {
                 throw new PgClusterException(Reason.ForeignAgent, "pgsql-cluster-manager's agent keeps it, and its proxy tracks the primary only") { Target = name };
             }
-        }).ConfigureAwait(false);
+        });
         if (_back || (_standing is { State: RedirectState.Active } && _standing.RunId == _redirect.RunId))
         {
             return $"{_poolers.Names.Count} poolers lead to {_redirect}";
@@ -138,13 +138,13 @@ internal sealed class PoolerRoute : IClientRoute
         _announced = true;
         var announced = await _store.CommitAsync(
             [new StoreCondition.CreateRevisionIs(_lock.Key, _lock.CreateRevision), RedirectRecord.Unchanged(entry)],
-            [new StoreOperation.Put(StoreKeys.Redirect, _redirect.ToJson())], cancellationToken).ConfigureAwait(false);
+            [new StoreOperation.Put(StoreKeys.Redirect, _redirect.ToJson())], cancellationToken);
         if (!announced.Succeeded)
         {
             throw new PgClusterException(Reason.LockLost, "the lock was gone, or the redirect changed, before it could be announced");
         }
 
-        await WaitForRehearsalAsync(cancellationToken).ConfigureAwait(false);
+        await WaitForRehearsalAsync(cancellationToken);
         return $"{_poolers.Names.Count} poolers could be led to {_redirect}";
     }
 
@@ -164,7 +164,7 @@ internal sealed class PoolerRoute : IClientRoute
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopLost.Token);
         try
         {
-            await Poolers.PauseAsync(Poolers.Names, _leaseId, _holder, options, linked.Token).ConfigureAwait(false);
+            await Poolers.PauseAsync(Poolers.Names, _leaseId, _holder, options, linked.Token);
             linked.Token.ThrowIfCancellationRequested();
         }
         catch (OperationCanceledException e) when (held.Lost.IsCancellationRequested)
@@ -187,16 +187,16 @@ internal sealed class PoolerRoute : IClientRoute
         _switched = true;
         if (!_back)
         {
-            var revision = await RedirectRecord.ActivateAsync(_store, _redirect, cancellationToken).ConfigureAwait(false);
-            var there = _redirect.Target with { Address = await ServerOfAsync(_redirect, cancellationToken).ConfigureAwait(false) };
-            var confirmed = await ConfirmAsync(there, _redirect.InCluster, cancellationToken).ConfigureAwait(false);
+            var revision = await RedirectRecord.ActivateAsync(_store, _redirect, cancellationToken);
+            var there = _redirect.Target with { Address = await ServerOfAsync(_redirect, cancellationToken) };
+            var confirmed = await ConfirmAsync(there, _redirect.InCluster, cancellationToken);
             return string.Create(CultureInfo.InvariantCulture, $"{confirmed} since revision {revision}");
         }
 
-        await RedirectRecord.RemoveAsync(_store, _standing!.RunId, _standing.State, cancellationToken).ConfigureAwait(false);
-        var server = await ServerOfAsync(_standing.Before, cancellationToken).ConfigureAwait(false);
+        await RedirectRecord.RemoveAsync(_store, _standing!.RunId, _standing.State, cancellationToken);
+        var server = await ServerOfAsync(_standing.Before, cancellationToken);
         var target = new PoolerTarget(server, _standing.Before?.Database, _redirect.Database == _redirect.SourceDatabase ? null : _redirect.Database);
-        return await ConfirmAsync(target, _standing.Before is not { InCluster: false }, cancellationToken).ConfigureAwait(false);
+        return await ConfirmAsync(target, _standing.Before is not { InCluster: false }, cancellationToken);
     }
 
     /// <summary>Takes back what was announced and not switched, resumes every pooler and gives the lock back; tries all of it whatever fails.</summary>
@@ -206,19 +206,19 @@ internal sealed class PoolerRoute : IClientRoute
         PgClusterException? error = null;
         await TryAsync(_announced && !_switched, async () =>
         {
-            done.Add(await RedirectRecord.RemoveAsync(_store, _redirect.RunId, RedirectState.Pending, cancellationToken).ConfigureAwait(false)
+            done.Add(await RedirectRecord.RemoveAsync(_store, _redirect.RunId, RedirectState.Pending, cancellationToken)
                 ? "announcement taken back" : "no announcement to take back");
             _announced = false;
-        }).ConfigureAwait(false);
-        await TryAsync(_stopped, () => ResumeAsync(done, cancellationToken)).ConfigureAwait(false);
-        await TryAsync(_lock is not null, () => UnlockAsync(done)).ConfigureAwait(false);
+        });
+        await TryAsync(_stopped, () => ResumeAsync(done, cancellationToken));
+        await TryAsync(_lock is not null, () => UnlockAsync(done));
         return error is null ? string.Join(", ", done) : throw error;
 
         async Task TryAsync(bool needed, Func<Task> action)
         {
             try
             {
-                await (needed ? action() : Task.CompletedTask).ConfigureAwait(false);
+                await (needed ? action() : Task.CompletedTask);
             }
             catch (PgClusterException e)
             {
@@ -232,7 +232,7 @@ internal sealed class PoolerRoute : IClientRoute
         using var budget = new CancellationTokenSource(_config.Failover.UndoTimeout, _time);
         await (_stopped ? ResumeAsync([], budget.Token) : Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await (_lock is null ? Task.CompletedTask : UnlockAsync([])).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await _lockLost.DisposeAsync().ConfigureAwait(false);
+        await _lockLost.DisposeAsync();
         _stopLost.Dispose();
     }
 
@@ -249,7 +249,7 @@ internal sealed class PoolerRoute : IClientRoute
     /// <summary>Waits until every pooler reports that server, and returns what they reported.</summary>
     private async Task<string> ConfirmAsync(PoolerTarget target, bool isPrimary, CancellationToken cancellationToken)
     {
-        var silent = await Poolers.ConfirmTargetAsync(Poolers.Names, target, cancellationToken).ConfigureAwait(false);
+        var silent = await Poolers.ConfirmTargetAsync(Poolers.Names, target, cancellationToken);
         var confirmed = Poolers.Names.Except(silent).ToArray();
         var subject = confirmed switch
         {
@@ -264,7 +264,7 @@ internal sealed class PoolerRoute : IClientRoute
     /// <summary>The server that poolers lead to under a redirect, or under none.</summary>
     private async Task<PrimaryAddress> ServerOfAsync(Redirect? redirect, CancellationToken cancellationToken) =>
         redirect is { InCluster: false } ? redirect.Target.Address
-        : PrimaryAddress.TryParse((await _store.GetAsync(_keys.Primary, cancellationToken).ConfigureAwait(false))?.Value, out var primary) ? primary
+        : PrimaryAddress.TryParse((await _store.GetAsync(_keys.Primary, cancellationToken))?.Value, out var primary) ? primary
         : throw new PgClusterException(Reason.NoPrimary, $"cluster {_config.Name} publishes no primary that clients could be led to");
 
     private async Task WaitForRehearsalAsync(CancellationToken cancellationToken)
@@ -273,7 +273,7 @@ internal sealed class PoolerRoute : IClientRoute
         var patience = _config.Proxy.PoolerTimeout + _config.Proxy.GetTimeout;
         while (true)
         {
-            var reports = (await _store.ListAsync(StoreKeys.Proxies, cancellationToken).ConfigureAwait(false)).Entries
+            var reports = (await _store.ListAsync(StoreKeys.Proxies, cancellationToken)).Entries
                 .Select(e => ProxyReport.FromJson(e.Value)).OfType<ProxyReport>().ToDictionary(r => r.Pooler, StringComparer.Ordinal);
             var rehearsed = reports.Values.Where(r => r.Rehearsed == _redirect.RunId).ToArray();
             if (rehearsed.FirstOrDefault(r => r.Objection is not null) is { } objector)
@@ -296,13 +296,13 @@ internal sealed class PoolerRoute : IClientRoute
                 throw new PgClusterException(Reason.PoolerUnreachable, $"not every pooler could be led to {_redirect}: {why}") { Target = silent[0] };
             }
 
-            await Task.Delay(LookInterval, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(LookInterval, _time, cancellationToken);
         }
     }
 
     private async Task ResumeAsync(List<string> done, CancellationToken cancellationToken)
     {
-        await Poolers.ResumeAsync(Poolers.Names, _leaseId, cancellationToken).ConfigureAwait(false);
+        await Poolers.ResumeAsync(Poolers.Names, _leaseId, cancellationToken);
         _stopped = false;
         done.Add(string.Create(
             CultureInfo.InvariantCulture,
@@ -313,8 +313,8 @@ internal sealed class PoolerRoute : IClientRoute
     {
         var held = _lock!;
         _lock = null;
-        await _lockLost.DisposeAsync().ConfigureAwait(false);
-        await held.DisposeAsync().ConfigureAwait(false);
+        await _lockLost.DisposeAsync();
+        await held.DisposeAsync();
         done.Add("lock given back");
     }
 }

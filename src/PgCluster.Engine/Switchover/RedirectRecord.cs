@@ -13,7 +13,7 @@ internal static class RedirectRecord
         var active = (redirect with { State = RedirectState.Active }).ToJson();
         while (true)
         {
-            var entry = await store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false);
+            var entry = await store.GetAsync(StoreKeys.Redirect, cancellationToken);
             if (entry?.Value == active)
             {
                 return entry.ModRevision;
@@ -25,7 +25,7 @@ internal static class RedirectRecord
                     Reason.PlanStale, $"another switchover has announced where clients go: {StoreKeys.Redirect} is not run {redirect.RunId}'s");
             }
 
-            await store.CommitAsync([Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, active)], cancellationToken).ConfigureAwait(false);
+            await store.CommitAsync([Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, active)], cancellationToken);
         }
     }
 
@@ -34,14 +34,14 @@ internal static class RedirectRecord
     {
         while (true)
         {
-            var entry = await store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false);
+            var entry = await store.GetAsync(StoreKeys.Redirect, cancellationToken);
             if (entry is null || Redirect.FromJson(entry.Value) is not { } redirect || redirect.RunId != runId || redirect.State != state)
             {
                 return false;
             }
 
             StoreOperation change = redirect.Before is { } before ? new StoreOperation.Put(StoreKeys.Redirect, before.ToJson()) : new StoreOperation.Delete(StoreKeys.Redirect);
-            var commit = await store.CommitAsync([Unchanged(entry)], [change], cancellationToken).ConfigureAwait(false);
+            var commit = await store.CommitAsync([Unchanged(entry)], [change], cancellationToken);
             if (commit.Succeeded)
             {
                 return true;

@@ -26,7 +26,7 @@ internal sealed partial class RedirectSettler(
     {
         try
         {
-            await SettleAsync(locked, cancellationToken).ConfigureAwait(false);
+            await SettleAsync(locked, cancellationToken);
         }
         catch (PgClusterException e)
         {
@@ -49,19 +49,19 @@ internal sealed partial class RedirectSettler(
 
     private async Task SettleAsync(bool locked, CancellationToken cancellationToken)
     {
-        var entry = await store.GetAsync(StoreKeys.Redirect, cancellationToken).ConfigureAwait(false);
+        var entry = await store.GetAsync(StoreKeys.Redirect, cancellationToken);
         var standing = Redirect.FromJson(entry?.Value);
         if (!locked && standing is { State: RedirectState.Active, InCluster: false, SystemIdentifier: null }
             && standing.NodeAt(nodes ?? []) is not null)
         {
             // Earlier versions wrote the address alone, with which clients would stay after a failover.
             await store.CommitAsync(
-                [RedirectRecord.Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, (standing with { InCluster = true }).ToJson())], cancellationToken).ConfigureAwait(false);
+                [RedirectRecord.Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, (standing with { InCluster = true }).ToJson())], cancellationToken);
         }
 
         if (!locked && standing is { State: RedirectState.Active, InCluster: false, Servers: not null })
         {
-            await KeepAtPrimaryAsync(entry, standing, cancellationToken).ConfigureAwait(false);
+            await KeepAtPrimaryAsync(entry, standing, cancellationToken);
         }
         else
         {
@@ -75,14 +75,14 @@ internal sealed partial class RedirectSettler(
         }
 
         _unattended = locked ? null : _unattended is { } since && since.Run == redirect.RunId ? since : (redirect.RunId, time.GetTimestamp());
-        var pointer = await server.ReadPointerAsync(redirect.SourceDatabase, cancellationToken).ConfigureAwait(false);
+        var pointer = await server.ReadPointerAsync(redirect.SourceDatabase, cancellationToken);
         switch (RedirectDecider.Decide(redirect, pointer, _unattended is { } began ? time.GetElapsedTime(began.Since) : TimeSpan.Zero, patience))
         {
             case RedirectAction.Activate:
-                LogActivated(redirect.RunId, redirect.ToString(), await RedirectRecord.ActivateAsync(store, redirect, cancellationToken).ConfigureAwait(false));
+                LogActivated(redirect.RunId, redirect.ToString(), await RedirectRecord.ActivateAsync(store, redirect, cancellationToken));
                 break;
             case RedirectAction.Withdraw:
-                if (await RedirectRecord.RemoveAsync(store, redirect.RunId, RedirectState.Pending, cancellationToken).ConfigureAwait(false))
+                if (await RedirectRecord.RemoveAsync(store, redirect.RunId, RedirectState.Pending, cancellationToken))
                 {
                     LogWithdrawn(redirect.RunId, redirect.ToString());
                 }
@@ -101,10 +101,10 @@ internal sealed partial class RedirectSettler(
         else if (search.Answers.IsCompleted)
         {
             _search = null;
-            var answers = await search.Answers.ConfigureAwait(false);
+            var answers = await search.Answers;
             var next = standing.AtPrimary([.. answers.Where(a => a.WhyNot is null).Select(a => a.Server)]);
             if (next != standing && (await store.CommitAsync(
-                [RedirectRecord.Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, next.ToJson())], cancellationToken).ConfigureAwait(false)).Succeeded)
+                [RedirectRecord.Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, next.ToJson())], cancellationToken)).Succeeded)
             {
                 LogOtherCluster(next.ToString(), string.Join("; ", answers.Select(a => $"{a.Server.ToHostAndPort()}: {a.WhyNot ?? "primary"}")));
             }
@@ -115,7 +115,7 @@ internal sealed partial class RedirectSettler(
     {
         try
         {
-            return (other, await server.IsPrimaryAsync(other.Host, other.Port, CancellationToken.None).ConfigureAwait(false) ? null : "standby");
+            return (other, await server.IsPrimaryAsync(other.Host, other.Port, CancellationToken.None) ? null : "standby");
         }
         catch (PgClusterException e)
         {

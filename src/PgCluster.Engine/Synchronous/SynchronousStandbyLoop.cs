@@ -69,11 +69,11 @@ internal sealed partial class SynchronousStandbyLoop(
         if (step.Enforce is { } list)
         {
             var (began, clock) = (time.GetUtcNow(), time.GetTimestamp());
-            await _server.SetSynchronousStandbysAsync(list.Text, cancellationToken).ConfigureAwait(false);
+            await _server.SetSynchronousStandbysAsync(list.Text, cancellationToken);
             _written = list.Text;
             if (list.Text != _seen.Names)
             {
-                await RecordAsync(list, step.Why, began, time.GetElapsedTime(clock), cancellationToken).ConfigureAwait(false);
+                await RecordAsync(list, step.Why, began, time.GetElapsedTime(clock), cancellationToken);
             }
         }
 
@@ -94,7 +94,7 @@ internal sealed partial class SynchronousStandbyLoop(
             ?? First(present, _config, _self, IsThere, ballot.State.SuspendedNodes.ContainsKey, _isVoter, ballot.LastLeader?.Node);
         if (!own.IsSameAs(present))
         {
-            await _server.SetSynchronousStandbysAsync(own.Text, cancellationToken).ConfigureAwait(false);
+            await _server.SetSynchronousStandbysAsync(own.Text, cancellationToken);
             _written = own.Text;
         }
 
@@ -167,7 +167,7 @@ internal sealed partial class SynchronousStandbyLoop(
             DurationSeconds = took.TotalSeconds,
             Steps = [new StepReport(isShort ? "degrade" : "change", StepPhase.Run, _self.Name, 0, took.TotalSeconds, true, why)],
         };
-        await OperationHistory.AddAsync(store, report, cancellationToken).ConfigureAwait(false);
+        await OperationHistory.AddAsync(store, report, cancellationToken);
     }
 
     [LoggerMessage(2140, LogLevel.Warning, "{Node} has too few synchronous standbys: {Why}")]

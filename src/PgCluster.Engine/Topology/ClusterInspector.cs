@@ -24,15 +24,15 @@ internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config
         }
 
         var unlogged = AskAsync(primary, (agent, ct) => agent.GetUnloggedTablesAsync(ct), NodeInspection.StepTimeout, cancellationToken);
-        view = await InspectAsync(view, node => node == target, cancellationToken).ConfigureAwait(false);
-        var (tables, error) = await unlogged.ConfigureAwait(false);
+        view = await InspectAsync(view, node => node == target, cancellationToken);
+        var (tables, error) = await unlogged;
         view = view with { UnloggedTables = tables ?? new([], [$"{primary.Name} ({error})"]) };
-        return await WithBlockersAsync(view, cancellationToken).ConfigureAwait(false);
+        return await WithBlockersAsync(view, cancellationToken);
     }
 
     /// <summary>Every node is inspected; the primary lists its open transactions.</summary>
     public async Task<ClusterView> ForRestartAsync(ClusterView view, CancellationToken cancellationToken) =>
-        await WithBlockersAsync(await InspectAsync(view, _ => false, cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
+        await WithBlockersAsync(await InspectAsync(view, _ => false, cancellationToken), cancellationToken);
 
     private async Task<ClusterView> WithBlockersAsync(ClusterView view, CancellationToken cancellationToken)
     {
@@ -42,7 +42,7 @@ internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config
         }
 
         var (blockers, error) = await AskAsync(
-            primary, (agent, ct) => agent.GetOpenTransactionsAsync(config.Failover.BlockerAge, ct), TimeSpan.Zero, cancellationToken).ConfigureAwait(false);
+            primary, (agent, ct) => agent.GetOpenTransactionsAsync(config.Failover.BlockerAge, ct), TimeSpan.Zero, cancellationToken);
         return view with { Blockers = blockers ?? [], BlockersUnknown = error };
     }
 
@@ -51,7 +51,7 @@ internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config
         // Under Pacemaker the resource agent writes primary_conninfo, so the agents do not know it.
         var upstreams = view.Nodes.Where(n => view.Manager == ClusterManager.Native && n.AcceptsConnections && isUpstream(n.Name))
             .Select(n => n.Name).ToArray();
-        return view with { Nodes = await Task.WhenAll(view.Nodes.Select(InspectNodeAsync)).ConfigureAwait(false) };
+        return view with { Nodes = await Task.WhenAll(view.Nodes.Select(InspectNodeAsync)) };
 
         async Task<NodeObservation> InspectNodeAsync(NodeObservation node)
         {
@@ -63,8 +63,7 @@ internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config
             // Each node begins with the one after itself, so that the trials do not all need a WAL sender of the same server at once.
             string[] others = [.. upstreams.SkipWhile(n => n != node.Name).Skip(1), .. upstreams.TakeWhile(n => n != node.Name)];
             var timeout = NodeInspection.StepTimeout * (others.Length + 1);
-            var (inspection, error) = await AskAsync(node, (agent, ct) => agent.InspectServerAsync(others, ct), timeout, cancellationToken)
-                .ConfigureAwait(false);
+            var (inspection, error) = await AskAsync(node, (agent, ct) => agent.InspectServerAsync(others, ct), timeout, cancellationToken);
             return node with { Inspection = inspection, InspectionError = error };
         }
     }
@@ -80,7 +79,7 @@ internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config
         {
             return node.IsPgcm
                 ? (null, "the agent is pgsql-cluster-manager's")
-                : (await ask(peers.Node(node.Name), limit.Token).ConfigureAwait(false), null);
+                : (await ask(peers.Node(node.Name), limit.Token), null);
         }
         catch (PgClusterException e)
         {

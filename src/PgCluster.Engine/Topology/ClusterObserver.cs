@@ -25,19 +25,19 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     public async Task<IReadOnlyList<NodeObservation>> ObserveNodesAsync(CancellationToken cancellationToken)
     {
         var suspended = SuspendedAsync(cancellationToken);
-        var answers = await Task.WhenAll(config.Nodes.Select(n => AskAsync(n, cancellationToken))).ConfigureAwait(false);
+        var answers = await Task.WhenAll(config.Nodes.Select(n => AskAsync(n, cancellationToken)));
         (NodeConfig Node, NodeReport? Report, string Error)[] reports = [.. answers.Select(a => (a.Node, a.Report, a.Error))];
-        var ahead = await FindAheadAsync(reports, cancellationToken).ConfigureAwait(false);
+        var ahead = await FindAheadAsync(reports, cancellationToken);
         return PgcmNodes.Seen(
-            Combine(reports, await suspended.ConfigureAwait(false), ahead),
+            Combine(reports, await suspended, ahead),
             answers.Where(a => a.IsPgcm).Select(a => a.Node.Name).ToHashSet(StringComparer.Ordinal));
     }
 
     /// <summary>Every pooler configured or registered.</summary>
     public async Task<IReadOnlyList<PoolerObservation>> ObservePoolersAsync(CancellationToken cancellationToken)
     {
-        var registered = await ListOrEmptyAsync(StoreKeys.Poolers, cancellationToken).ConfigureAwait(false);
-        var proxies = await ListOrEmptyAsync(StoreKeys.Proxies, cancellationToken).ConfigureAwait(false);
+        var registered = await ListOrEmptyAsync(StoreKeys.Poolers, cancellationToken);
+        var proxies = await ListOrEmptyAsync(StoreKeys.Proxies, cancellationToken);
         var known = config.Poolers.ToDictionary(
             p => p.Name,
             p => (Info: new PoolerInfo { Cluster = config.Name, Name = p.Name, Host = p.Host, Port = p.Port, Node = p.Node.Length > 0 ? p.Node : null, Keeper = p.Keeper.ToString() }, Configured: true),
@@ -52,7 +52,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
 
         var reports = proxies.Select(e => ProxyReport.FromJson(e.Value)).OfType<ProxyReport>().ToDictionary(p => p.Pooler, StringComparer.Ordinal);
         return await Task.WhenAll(known.Values.OrderBy(p => p.Info.Name, StringComparer.Ordinal).Select(async p => new PoolerObservation(
-            await AskAsync(p.Info, cancellationToken).ConfigureAwait(false), reports.GetValueOrDefault(p.Info.Name), p.Configured))).ConfigureAwait(false);
+            await AskAsync(p.Info, cancellationToken), reports.GetValueOrDefault(p.Info.Name), p.Configured)));
     }
 
     /// <summary>The whole cluster.</summary>
@@ -61,23 +61,23 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
         var health = store.GetHealthAsync(cancellationToken);
         var nodes = ObserveNodesAsync(cancellationToken);
         var poolers = ObservePoolersAsync(cancellationToken);
-        await Task.WhenAll(health, nodes, poolers).ConfigureAwait(false);
+        await Task.WhenAll(health, nodes, poolers);
         var view = new ClusterView
         {
             Cluster = config.Name,
             Manager = config.Manager,
             SynchronousMode = config.Synchronous.Mode,
             ExternalSlots = [.. config.Rejoin.ExternalSlots],
-            Store = await health.ConfigureAwait(false),
-            Nodes = await nodes.ConfigureAwait(false),
-            Poolers = await poolers.ConfigureAwait(false),
+            Store = await health,
+            Nodes = await nodes,
+            Poolers = await poolers,
         };
         if (!view.Store.HasQuorum)
         {
             return view;
         }
 
-        var state = await ClusterState.ReadAsync(store, config, cancellationToken).ConfigureAwait(false);
+        var state = await ClusterState.ReadAsync(store, config, cancellationToken);
         view = view with
         {
             PublishedPrimary = state.Published,
@@ -90,7 +90,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
         };
         if (!view.RunningPrimaries.Any() && view.PublishedPrimary is { } entry && PrimaryAddress.TryParse(entry.Value, out var address))
         {
-            view = view with { PublishedPrimaryAnswers = await peers.PostgresAnswersAsync(address.Host, address.Port, cancellationToken).ConfigureAwait(false) };
+            view = view with { PublishedPrimaryAnswers = await peers.PostgresAnswersAsync(address.Host, address.Port, cancellationToken) };
         }
 
         return view;
@@ -98,7 +98,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
 
     /// <summary>The whole cluster, with the expensive facts that the plan of a failover needs.</summary>
     public async Task<ClusterView> ObserveForFailoverAsync(FailoverRequest request, CancellationToken cancellationToken) =>
-        await InspectForFailoverAsync(await ObserveAsync(cancellationToken).ConfigureAwait(false), request, cancellationToken).ConfigureAwait(false);
+        await InspectForFailoverAsync(await ObserveAsync(cancellationToken), request, cancellationToken);
 
     /// <summary>Adds those facts to a view.</summary>
     public Task<ClusterView> InspectForFailoverAsync(ClusterView view, FailoverRequest request, CancellationToken cancellationToken) =>
@@ -106,11 +106,11 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
 
     /// <summary>The whole cluster, with the expensive facts that the plan of a restart needs.</summary>
     public async Task<ClusterView> ObserveForRestartAsync(CancellationToken cancellationToken) =>
-        await _inspector.ForRestartAsync(await ObserveAsync(cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
+        await _inspector.ForRestartAsync(await ObserveAsync(cancellationToken), cancellationToken);
 
     /// <summary>The whole cluster, with the expensive facts that a checkup needs.</summary>
     public async Task<ClusterView> ObserveForCheckupAsync(CancellationToken cancellationToken) =>
-        await _inspector.ForCheckupAsync(await ObserveAsync(cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
+        await _inspector.ForCheckupAsync(await ObserveAsync(cancellationToken), cancellationToken);
 
     /// <summary>The standbys that are ahead of the primary. The reports were made at different moments, so the primary is asked again.</summary>
     public async Task<IReadOnlyCollection<string>> FindAheadAsync(
@@ -121,7 +121,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
             return [];
         }
 
-        var later = (await AskAsync(primary, cancellationToken).ConfigureAwait(false)).Report?.Postgres;
+        var later = (await AskAsync(primary, cancellationToken)).Report?.Postgres;
         return [.. answers.Where(a => StandbyLag.IsAhead(a.Report?.Postgres, later)).Select(a => a.Node.Name)];
     }
 
@@ -183,7 +183,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     {
         try
         {
-            return await WithinAsync(ct => NodeSuspensions.ReadAsync(store, ct), cancellationToken).ConfigureAwait(false);
+            return await WithinAsync(ct => NodeSuspensions.ReadAsync(store, ct), cancellationToken);
         }
         catch (PgClusterException)
         {
@@ -196,7 +196,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     {
         try
         {
-            return await WithinAsync(store.GetLastLeaderAsync, cancellationToken).ConfigureAwait(false);
+            return await WithinAsync(store.GetLastLeaderAsync, cancellationToken);
         }
         catch (PgClusterException)
         {
@@ -211,7 +211,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     {
         try
         {
-            return (node, await WithinAsync(peers.Node(node.Name).GetStatusAsync, cancellationToken).ConfigureAwait(false), "", false);
+            return (node, await WithinAsync(peers.Node(node.Name).GetStatusAsync, cancellationToken), "", false);
         }
         catch (PgClusterException e)
         {
@@ -223,7 +223,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     {
         try
         {
-            return await WithinAsync(peers.Pooler(pooler.Name, pooler.Keeper).GetAsync, cancellationToken).ConfigureAwait(false) with { Cluster = config.Name };
+            return await WithinAsync(peers.Pooler(pooler.Name, pooler.Keeper).GetAsync, cancellationToken) with { Cluster = config.Name };
         }
         catch (PgClusterException e)
         {
@@ -235,7 +235,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     {
         try
         {
-            return (await store.ListAsync(prefix, cancellationToken).ConfigureAwait(false)).Entries;
+            return (await store.ListAsync(prefix, cancellationToken)).Entries;
         }
         catch (PgClusterException)
         {
@@ -249,7 +249,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
         using var budget = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
         try
         {
-            return await ask(budget.Token).ConfigureAwait(false);
+            return await ask(budget.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

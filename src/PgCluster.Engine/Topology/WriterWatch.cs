@@ -30,27 +30,27 @@ internal sealed class WriterWatch(IServerProbe probe, TimeProvider time)
             // Nobody looks at it any more: a split brain that it was part of would never end.
             var now = time.GetElapsedTime(_origin);
             var look = new ServerLook(gone, ServerAnswer.Silent, now, now, Detail: "it is not a member any more");
-            await TakeAsync(look).ConfigureAwait(false);
-            await TakeAsync(look).ConfigureAwait(false);
+            await TakeAsync(look);
+            await TakeAsync(look);
         }
 
         _nodes = [.. config.Nodes.Select(n => n.Name)];
         if (_nodes.Length == 0)
         {
             // Nobody to look at yet: whoever calls ends this when there is.
-            await Task.Delay(Timeout.InfiniteTimeSpan, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Timeout.InfiniteTimeSpan, time, cancellationToken);
         }
 
-        await Task.WhenAll(config.Nodes.Select(FollowAsync)).ConfigureAwait(false);
+        await Task.WhenAll(config.Nodes.Select(FollowAsync));
 
         async Task FollowAsync(NodeConfig node)
         {
             while (true)
             {
                 var started = time.GetElapsedTime(_origin);
-                var look = await probe.LookAsync(node, config.Postgres.ConnectTimeout, cancellationToken).ConfigureAwait(false);
+                var look = await probe.LookAsync(node, config.Postgres.ConnectTimeout, cancellationToken);
                 look = look with { StartedAt = started, EndedAt = time.GetElapsedTime(_origin) };
-                await gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+                await gate.WaitAsync(cancellationToken);
                 try
                 {
                     if (_notice.Take(look) is { } text)
@@ -58,14 +58,14 @@ internal sealed class WriterWatch(IServerProbe probe, TimeProvider time)
                         warn(text);
                     }
 
-                    await TakeAsync(look).ConfigureAwait(false);
+                    await TakeAsync(look);
                 }
                 finally
                 {
                     gate.Release();
                 }
 
-                await Task.Delay(Interval, time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(Interval, time, cancellationToken);
             }
         }
 
@@ -73,7 +73,7 @@ internal sealed class WriterWatch(IServerProbe probe, TimeProvider time)
         {
             if (_detector.Take(look) is { } change)
             {
-                await changed(change).ConfigureAwait(false);
+                await changed(change);
             }
         }
     }

@@ -67,7 +67,7 @@ internal sealed class HostNetwork
     {
         HostRequirements.Check();
         var parent = BaseDirectory(options);
-        await HostNetworkRemoval.RunAbandonedAsync(parent, time, cancellationToken).ConfigureAwait(false);
+        await HostNetworkRemoval.RunAbandonedAsync(parent, time, cancellationToken);
         var id = Guid.NewGuid().ToString("N");
         var name = options.Name ?? "h" + id[..8];
         PlaygroundName.Validate(name);
@@ -90,12 +90,12 @@ internal sealed class HostNetwork
         var network = new HostNetwork(root, state, time);
         try
         {
-            await network.StartHubAsync(cancellationToken).ConfigureAwait(false);
+            await network.StartHubAsync(cancellationToken);
             return network;
         }
         catch
         {
-            await network.RemoveAsync(CancellationToken.None).ConfigureAwait(false);
+            await network.RemoveAsync(CancellationToken.None);
             throw;
         }
     }
@@ -120,9 +120,9 @@ internal sealed class HostNetwork
             limits.Add(string.Create(CultureInfo.InvariantCulture, $"uid={owner.UserId},gid={owner.GroupId}"));
         }
 
-        await RunAtHubAsync("mount", "-t", "tmpfs", "-o", string.Join(',', limits), "tmpfs", host.Disk).ConfigureAwait(false);
+        await RunAtHubAsync("mount", "-t", "tmpfs", "-o", string.Join(',', limits), "tmpfs", host.Disk);
         _hosts.Add(host);
-        await host.PowerOnAsync(cancellationToken).ConfigureAwait(false);
+        await host.PowerOnAsync(cancellationToken);
         return host;
     }
 
@@ -133,19 +133,19 @@ internal sealed class HostNetwork
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: the addresses are taken.</exception>
     internal async Task ConnectAsync(CancellationToken cancellationToken)
     {
-        await ThrowIfTakenAsync(Time, cancellationToken).ConfigureAwait(false);
+        await ThrowIfTakenAsync(Time, cancellationToken);
         await RunAtHubAsync(
-            "ip", "link", "add", MachinePort, "type", "veth", "peer", "name", MachineInterface, "netns", System.Environment.ProcessId.ToString(CultureInfo.InvariantCulture)).ConfigureAwait(false);
+            "ip", "link", "add", MachinePort, "type", "veth", "peer", "name", MachineInterface, "netns", System.Environment.ProcessId.ToString(CultureInfo.InvariantCulture));
         lock (_gate)
         {
             _state = _state with { IsConnected = true };
             _state.Save(Root);
         }
 
-        await RunAtHubAsync("ip", "link", "set", MachinePort, "master", "br0", "up").ConfigureAwait(false);
+        await RunAtHubAsync("ip", "link", "set", MachinePort, "master", "br0", "up");
         foreach (string[] arguments in new[] { new[] { "address", "add", MachineAddress + "/24", "dev", MachineInterface }, ["link", "set", MachineInterface, "up"] })
         {
-            await ProgramRunner.RunCheckedAsync(new ProgramCommand("ip", arguments), Reason.PlaygroundFailed, Budget, Time, cancellationToken).ConfigureAwait(false);
+            await ProgramRunner.RunCheckedAsync(new ProgramCommand("ip", arguments), Reason.PlaygroundFailed, Budget, Time, cancellationToken);
         }
     }
 
@@ -154,7 +154,7 @@ internal sealed class HostNetwork
     internal static async Task ThrowIfTakenAsync(TimeProvider time, CancellationToken cancellationToken)
     {
         var routes = await ProgramRunner.RunCheckedAsync(
-            new ProgramCommand("ip", ["-4", "-oneline", "route", "show", "root", Reserved]), Reason.PlaygroundFailed, Budget, time, cancellationToken).ConfigureAwait(false);
+            new ProgramCommand("ip", ["-4", "-oneline", "route", "show", "root", Reserved]), Reason.PlaygroundFailed, Budget, time, cancellationToken);
         if (routes.Trim() is { Length: > 0 } taken)
         {
             throw new PgClusterException(
@@ -172,10 +172,10 @@ internal sealed class HostNetwork
     /// <summary>Switches a host off and takes it away with its disk.</summary>
     internal async Task DiscardAsync(NamespaceHost host, CancellationToken cancellationToken)
     {
-        await host.PowerOffAsync(cancellationToken).ConfigureAwait(false);
-        await HealAsync(cut => cut.From == host || cut.To == host).ConfigureAwait(false);
+        await host.PowerOffAsync(cancellationToken);
+        await HealAsync(cut => cut.From == host || cut.To == host);
         _hosts.Remove(host);
-        await RunAtHubAsync("umount", host.Disk).ConfigureAwait(false);
+        await RunAtHubAsync("umount", host.Disk);
         Directory.Delete(host.Disk);
     }
 
@@ -199,24 +199,24 @@ internal sealed class HostNetwork
 
         if (from.IsOn)
         {
-            await from.SendToAsync(to, Nobody).ConfigureAwait(false);
+            await from.SendToAsync(to, Nobody);
         }
     }
 
     /// <summary>Nothing passes between the two any more, in either direction.</summary>
     internal async Task CutAsync(NamespaceHost one, NamespaceHost other)
     {
-        await CutOneWayAsync(one, other).ConfigureAwait(false);
-        await CutOneWayAsync(other, one).ConfigureAwait(false);
+        await CutOneWayAsync(one, other);
+        await CutOneWayAsync(other, one);
     }
 
     /// <summary>Takes every cut back and plugs every cable in.</summary>
     internal async Task HealAsync()
     {
-        await HealAsync(_ => true).ConfigureAwait(false);
+        await HealAsync(_ => true);
         foreach (var host in _hosts.Where(host => host.IsOn))
         {
-            await host.PlugAsync().ConfigureAwait(false);
+            await host.PlugAsync();
         }
     }
 
@@ -251,7 +251,7 @@ internal sealed class HostNetwork
     {
         foreach (var (_, to) in Cuts(cut => cut.From == host))
         {
-            await host.SendToAsync(to, Nobody).ConfigureAwait(false);
+            await host.SendToAsync(to, Nobody);
         }
     }
 
@@ -261,7 +261,7 @@ internal sealed class HostNetwork
         {
             if (from.IsOn)
             {
-                await from.SendToAsync(to, null).ConfigureAwait(false);
+                await from.SendToAsync(to, null);
             }
 
             lock (_gate)
@@ -290,7 +290,7 @@ internal sealed class HostNetwork
                 Environment = Environment,
                 WorkingDirectory = "/",
             },
-            log, cancellationToken).ConfigureAwait(false);
+            log, cancellationToken);
         if (ProcessIdentity.Find(process.Id) is { } hub)
         {
             _state = _state with { Hub = HostNetworkState.HostProcess.Of("hub", hub) };
@@ -299,13 +299,13 @@ internal sealed class HostNetwork
             while (hub.IsRunning && Time.GetElapsedTime(began) < Budget)
             {
                 var isUp = await ProgramRunner.RunAsync(
-                    AtHub(new ProgramCommand("ip", ["link", "show", "br0", "up"])), Budget, Time, cancellationToken).ConfigureAwait(false);
+                    AtHub(new ProgramCommand("ip", ["link", "show", "br0", "up"])), Budget, Time, cancellationToken);
                 if (isUp.Output.Contains("br0", StringComparison.Ordinal))
                 {
                     return;
                 }
 
-                await Task.Delay(TimeSpan.FromMilliseconds(5), Time, cancellationToken).ConfigureAwait(false);
+                await Task.Delay(TimeSpan.FromMilliseconds(5), Time, cancellationToken);
             }
         }
 

@@ -19,12 +19,12 @@ internal static class HostNetworkRemoval
     {
         if (state.IsOfThisBoot)
         {
-            await EndAsync(state, time, cancellationToken).ConfigureAwait(false);
+            await EndAsync(state, time, cancellationToken);
         }
 
         await ProgramRunner.RunCheckedAsync(
             new ProgramCommand("rm", ["-rf", "--one-file-system", root]) { WorkingDirectory = "/" },
-            Reason.PlaygroundFailed, DeleteBudget, time, cancellationToken).ConfigureAwait(false);
+            Reason.PlaygroundFailed, DeleteBudget, time, cancellationToken);
     }
 
     /// <summary>Takes away every set below a directory whose maker is gone without having done so. Returns their names.</summary>
@@ -35,7 +35,7 @@ internal static class HostNetworkRemoval
         {
             if (HostNetworkState.TryRead(root) is { } state && (!state.IsOfThisBoot || state.Owner is { Identity.IsRunning: false }))
             {
-                await RunAsync(root, state, time, cancellationToken).ConfigureAwait(false);
+                await RunAsync(root, state, time, cancellationToken);
                 gone.Add(state.Name);
             }
         }
@@ -55,7 +55,7 @@ internal static class HostNetworkRemoval
         {
             // The kernel takes the cable away with the dead namespace, but only when it has time for it; the next set is to have it at once.
             await ProgramRunner.RunAsync(
-                HostNetwork.At(hub, new ProgramCommand("ip", ["link", "delete", HostNetwork.MachinePort])), KillGrace, time, cancellationToken).ConfigureAwait(false);
+                HostNetwork.At(hub, new ProgramCommand("ip", ["link", "delete", HostNetwork.MachinePort])), KillGrace, time, cancellationToken);
         }
 
         state.Hub?.Identity.Signal(UnixSignal.Kill);
@@ -77,7 +77,7 @@ internal static class HostNetworkRemoval
                 process.Signal(UnixSignal.Kill);
             }
 
-            await Task.Delay(TimeSpan.FromMilliseconds(5), time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(5), time, cancellationToken);
         }
     }
 

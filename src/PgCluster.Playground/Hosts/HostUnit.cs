@@ -33,7 +33,7 @@ internal sealed class HostUnit(string name, NamespaceHost host, ProgramCommand c
             FileName = "/bin/sh",
             Arguments = ["-c", Loop, "unit-" + name, delay.ToString(CultureInfo.InvariantCulture), command.FileName, .. command.Arguments],
         },
-        logFile, cancellationToken).ConfigureAwait(false);
+        logFile, cancellationToken);
 
     /// <summary>SIGKILL for it, and nobody starts it again. It is gone when this returns, and with it what it listened on.</summary>
     internal async Task StopAsync(CancellationToken cancellationToken)
@@ -44,7 +44,7 @@ internal sealed class HostUnit(string name, NamespaceHost host, ProgramCommand c
         if (process is { } program)
         {
             program.Signal(UnixSignal.Kill);
-            await program.WaitForExitAsync(host.Time, cancellationToken).ConfigureAwait(false);
+            await program.WaitForExitAsync(host.Time, cancellationToken);
         }
     }
 

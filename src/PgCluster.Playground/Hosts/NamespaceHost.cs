@@ -61,7 +61,7 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
     {
         var number = await RunAsync(
             command with { FileName = "/bin/sh", Arguments = ["-c", HostScripts.Start, "start", logFile, command.FileName, .. command.Arguments] },
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
         return HostProcesses.Find(_space, int.Parse(number, CultureInfo.InvariantCulture)) ?? throw new PgClusterException(
             Reason.PlaygroundFailed, $"{command.FileName} ended at once on {Name}. Its log says:\n{LogTail.Read(logFile)}") { Target = Name };
     }
@@ -84,7 +84,7 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
                 throw new PgClusterException(Reason.PlaygroundFailed, $"{running.Count} processes of {Name} do not stop.") { Target = Name };
             }
 
-            await Task.Delay(TimeSpan.FromMilliseconds(1), Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(TimeSpan.FromMilliseconds(1), Time, cancellationToken);
         }
     }
 
@@ -112,13 +112,13 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
         }
 
         // First the cable, else the kernel would end its connections in an orderly way.
-        await UnplugAsync().ConfigureAwait(false);
+        await UnplugAsync();
         init.Signal(UnixSignal.Kill);
-        await init.WaitForExitAsync(Time, cancellationToken).ConfigureAwait(false);
+        await init.WaitForExitAsync(Time, cancellationToken);
 
         // The kernel takes the port away with the dead namespace, but only when it has time for it; the same one is to be had at once.
         await ProgramRunner.RunAsync(
-            network.AtHub(new ProgramCommand("ip", ["link", "delete", Port])), Budget, Time, cancellationToken).ConfigureAwait(false);
+            network.AtHub(new ProgramCommand("ip", ["link", "delete", Port])), Budget, Time, cancellationToken);
         _init = null;
         network.Save(this, null);
     }
@@ -143,20 +143,18 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
                 Environment = network.Environment,
                 WorkingDirectory = "/",
             }),
-            log, cancellationToken).ConfigureAwait(false);
-        var init = await UntilAsync(() => HostProcesses.OnlyChildOf(unshare.Id), log, cancellationToken).ConfigureAwait(false);
+            log, cancellationToken);
+        var init = await UntilAsync(() => HostProcesses.OnlyChildOf(unshare.Id), log, cancellationToken);
         network.Save(this, init);
-        await UntilAsync(() => File.Exists(string.Create(CultureInfo.InvariantCulture, $"/proc/{init.Pid}/root/run/host-is-up")) ? init : null, log, cancellationToken)
-            .ConfigureAwait(false);
+        await UntilAsync(() => File.Exists(string.Create(CultureInfo.InvariantCulture, $"/proc/{init.Pid}/root/run/host-is-up")) ? init : null, log, cancellationToken);
         _space = HostProcesses.NamespaceOf(init.Pid)!;
         _init = init;
         await network.RunAtHubAsync(
-            "ip", "link", "add", Port, "type", "veth", "peer", "name", "eth0", "address", Mac, "netns", init.Pid.ToString(CultureInfo.InvariantCulture))
-            .ConfigureAwait(false);
-        await RunAsync(new ProgramCommand("ip", ["address", "add", Address + "/24", "dev", "eth0"]), cancellationToken).ConfigureAwait(false);
-        await RunAsync(new ProgramCommand("ip", ["link", "set", "eth0", "up"]), cancellationToken).ConfigureAwait(false);
-        await network.RunAtHubAsync("ip", "link", "set", Port, "master", "br0", "up").ConfigureAwait(false);
-        await network.RenewCutsAsync(this).ConfigureAwait(false);
+            "ip", "link", "add", Port, "type", "veth", "peer", "name", "eth0", "address", Mac, "netns", init.Pid.ToString(CultureInfo.InvariantCulture));
+        await RunAsync(new ProgramCommand("ip", ["address", "add", Address + "/24", "dev", "eth0"]), cancellationToken);
+        await RunAsync(new ProgramCommand("ip", ["link", "set", "eth0", "up"]), cancellationToken);
+        await network.RunAtHubAsync("ip", "link", "set", Port, "master", "br0", "up");
+        await network.RenewCutsAsync(this);
     }
 
     /// <summary>Sends what is meant for a peer to another station; null for the peer itself again.</summary>
@@ -191,7 +189,7 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
                 return found;
             }
 
-            await Task.Delay(Again, Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Again, Time, cancellationToken);
         }
 
         throw new PgClusterException(Reason.PlaygroundFailed, $"Host {Name} does not come up: {LogTail.Read(log)}") { Target = Name };

@@ -17,7 +17,7 @@ internal sealed partial class PacemakerHosts
         var began = Network.Time.GetTimestamp();
         while (true)
         {
-            var (roles, amiss) = await LookAsync(cancellationToken).ConfigureAwait(false);
+            var (roles, amiss) = await LookAsync(cancellationToken);
             if (roles is not null)
             {
                 return roles;
@@ -29,7 +29,7 @@ internal sealed partial class PacemakerHosts
                     Reason.StepTimeout, string.Create(CultureInfo.InvariantCulture, $"Pacemaker's cluster is not sound after {budget.TotalSeconds:0} s: {amiss}")) { Target = State.Name };
             }
 
-            await Task.Delay(Look, Network.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Look, Network.Time, cancellationToken);
         }
     }
 
@@ -41,7 +41,7 @@ internal sealed partial class PacemakerHosts
         {
             try
             {
-                var roles = PacemakerRoles.Of(await ReadAsync(host, cancellationToken).ConfigureAwait(false));
+                var roles = PacemakerRoles.Of(await ReadAsync(host, cancellationToken));
                 amiss = string.Join("; ", roles.Servers.Select(server => $"{server.Node.Name}: {server.Evidence}"));
                 return roles.Servers.Count == DatabaseHosts.Count && roles.Primary is not null && roles.Synchronous is not null
                     && roles.Servers.All(server => server.Role == NodeRole.Primary || server.SyncState is SyncState.Sync or SyncState.Potential or SyncState.Async)
@@ -61,14 +61,14 @@ internal sealed partial class PacemakerHosts
     /// <summary>What a host's Pacemaker says now.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/>: it does not answer.</exception>
     internal static async Task<Cib> ReadAsync(NamespaceHost host, CancellationToken cancellationToken) =>
-        Cib.Parse(await RunAsync(host, PacemakerPrograms.CibAdmin, ["--query", "--local"], cancellationToken).ConfigureAwait(false));
+        Cib.Parse(await RunAsync(host, PacemakerPrograms.CibAdmin, ["--query", "--local"], cancellationToken));
 
     /// <summary>Who is what, as a node's Pacemaker says; null while it does not answer or has no quorum.</summary>
     internal async Task<PacemakerRoles?> ReadRolesAsync(string node, CancellationToken cancellationToken)
     {
         try
         {
-            return PacemakerRoles.Of(await ReadAsync(Host(node), cancellationToken).ConfigureAwait(false));
+            return PacemakerRoles.Of(await ReadAsync(Host(node), cancellationToken));
         }
         catch (PgClusterException)
         {
@@ -100,17 +100,17 @@ internal sealed partial class PacemakerHosts
     /// <param name="node">The node whose failures are forgotten; null for all.</param>
     internal async Task CleanUpAsync(NamespaceHost host, string? node, CancellationToken cancellationToken)
     {
-        for (var began = Network.Time.GetTimestamp(); !await IsIdleAsync(host, cancellationToken).ConfigureAwait(false);)
+        for (var began = Network.Time.GetTimestamp(); !await IsIdleAsync(host, cancellationToken);)
         {
             if (Network.Time.GetElapsedTime(began) > ToSettle)
             {
-                throw new PgClusterException(Reason.StepTimeout, $"Pacemaker does not come to rest: {await ShowAsync(host, cancellationToken).ConfigureAwait(false)}");
+                throw new PgClusterException(Reason.StepTimeout, $"Pacemaker does not come to rest: {await ShowAsync(host, cancellationToken)}");
             }
 
-            await Task.Delay(Look, Network.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Look, Network.Time, cancellationToken);
         }
 
-        await RunAsync(host, PacemakerPrograms.CrmResource, ["--cleanup", "--resource", PacemakerFiles.Resource, .. node is null ? (string[])[] : ["--node", node]], cancellationToken).ConfigureAwait(false);
+        await RunAsync(host, PacemakerPrograms.CrmResource, ["--cleanup", "--resource", PacemakerFiles.Resource, .. node is null ? (string[])[] : ["--node", node]], cancellationToken);
     }
 
     // Pacemaker 3's crm_resource --wait waits for ever for a monitor that was cancelled while it was pending.
@@ -118,8 +118,8 @@ internal sealed partial class PacemakerHosts
     {
         try
         {
-            var controller = await RunAsync(host, PacemakerPrograms.CrmAdmin, ["--dc_lookup", "--quiet"], cancellationToken).ConfigureAwait(false);
-            var state = await RunAsync(host, PacemakerPrograms.CrmAdmin, ["--status", controller.Trim()], cancellationToken).ConfigureAwait(false);
+            var controller = await RunAsync(host, PacemakerPrograms.CrmAdmin, ["--dc_lookup", "--quiet"], cancellationToken);
+            var state = await RunAsync(host, PacemakerPrograms.CrmAdmin, ["--status", controller.Trim()], cancellationToken);
             return state.Contains("S_IDLE", StringComparison.Ordinal);
         }
         catch (PgClusterException)
@@ -132,8 +132,8 @@ internal sealed partial class PacemakerHosts
     /// <summary>Lets a server that was the primary start again, by hand: its lock file goes, and Pacemaker forgets its failures. Its node has to be a member.</summary>
     internal async Task LetBackAsync(string node, CancellationToken cancellationToken)
     {
-        await RunAsync(Host(node), "rm", ["-f", Paths.LockFile], cancellationToken).ConfigureAwait(false);
-        await CleanUpAsync(Host(node), node, cancellationToken).ConfigureAwait(false);
+        await RunAsync(Host(node), "rm", ["-f", Paths.LockFile], cancellationToken);
+        await CleanUpAsync(Host(node), node, cancellationToken);
     }
 
     /// <summary>Asks a server, on its own host.</summary>
@@ -143,7 +143,7 @@ internal sealed partial class PacemakerHosts
             Account = _account,
             WorkingDirectory = "/",
         },
-        cancellationToken).ConfigureAwait(false)).Trim();
+        cancellationToken)).Trim();
 
     /// <summary>The postmaster of a node; null while there is none.</summary>
     internal ProcessIdentity? Postmaster(string node) => HostProcesses.PostmasterOf(Host(node).Processes);
@@ -157,7 +157,7 @@ internal sealed partial class PacemakerHosts
         }
 
         daemon.Signal(UnixSignal.Terminate);
-        await daemon.WaitForExitAsync(Network.Time, cancellationToken).ConfigureAwait(false);
+        await daemon.WaitForExitAsync(Network.Time, cancellationToken);
     }
 
     /// <summary>Starts Pacemaker on a node where it was stopped; it is no member again yet.</summary>
@@ -166,11 +166,11 @@ internal sealed partial class PacemakerHosts
     /// <summary>Takes a node out of the membership: Pacemaker is stopped on it, then Corosync. Its host stays up.</summary>
     internal async Task LeaveAsync(string node, CancellationToken cancellationToken)
     {
-        await StopPacemakerAsync(node, cancellationToken).ConfigureAwait(false);
+        await StopPacemakerAsync(node, cancellationToken);
         if (Unit(CorosyncUnit(node)).Process is { } daemon)
         {
             daemon.Signal(UnixSignal.Terminate);
-            await daemon.WaitForExitAsync(Network.Time, cancellationToken).ConfigureAwait(false);
+            await daemon.WaitForExitAsync(Network.Time, cancellationToken);
         }
     }
 
@@ -178,9 +178,9 @@ internal sealed partial class PacemakerHosts
     internal async Task JoinAsync(string node, CancellationToken cancellationToken)
     {
         var corosync = Unit(CorosyncUnit(node));
-        await corosync.StartAsync(cancellationToken).ConfigureAwait(false);
-        await WaitForCorosyncAsync(corosync, cancellationToken).ConfigureAwait(false);
-        await StartPacemakerAsync(node, cancellationToken).ConfigureAwait(false);
+        await corosync.StartAsync(cancellationToken);
+        await WaitForCorosyncAsync(corosync, cancellationToken);
+        await StartPacemakerAsync(node, cancellationToken);
     }
 
     /// <summary>Waits until a node's Pacemaker knows that it is a member, in a partition with quorum.</summary>
@@ -193,7 +193,7 @@ internal sealed partial class PacemakerHosts
             string seen;
             try
             {
-                var cib = await ReadAsync(Host(node), cancellationToken).ConfigureAwait(false);
+                var cib = await ReadAsync(Host(node), cancellationToken);
                 if (cib.HasQuorum && cib.Nodes.Any(member => member.Name == node && member.IsOnline))
                 {
                     return;
@@ -211,7 +211,7 @@ internal sealed partial class PacemakerHosts
                 throw new PgClusterException(Reason.StepTimeout, string.Create(CultureInfo.InvariantCulture, $"{node} is not a member after {budget.TotalSeconds:0} s: {seen}")) { Target = node };
             }
 
-            await Task.Delay(Look, Network.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Look, Network.Time, cancellationToken);
         }
     }
 
@@ -221,8 +221,8 @@ internal sealed partial class PacemakerHosts
         var host = Host(node);
         if (!host.IsOn)
         {
-            await host.PowerOnAsync(cancellationToken).ConfigureAwait(false);
-            await StartUnitsAsync(host, cancellationToken).ConfigureAwait(false);
+            await host.PowerOnAsync(cancellationToken);
+            await StartUnitsAsync(host, cancellationToken);
         }
     }
 }

@@ -92,19 +92,19 @@ internal sealed partial class PacemakerHosts
         Paths.Cluster.Validate();
         _home.Prepare();
         var templates = new ServerTemplate(_home, _programs, Network.Time);
-        var template = await templates.GetAsync(progress, cancellationToken).ConfigureAwait(false);
+        var template = await templates.GetAsync(progress, cancellationToken);
         MakeShared();
         progress?.Report("Making the hosts");
-        await AddHostsAsync(cancellationToken).ConfigureAwait(false);
-        await WriteConfigurationAsync(cancellationToken).ConfigureAwait(false);
+        await AddHostsAsync(cancellationToken);
+        await WriteConfigurationAsync(cancellationToken);
         AddUnits();
         progress?.Report("Making the data directories");
         var origin = Paths.Cluster.Of("origin");
-        await templates.CopyForAsync(State, template, origin, cancellationToken).ConfigureAwait(false);
-        await Task.WhenAll(DatabaseHosts.Select(host => PrepareAsync(host, origin, cancellationToken))).ConfigureAwait(false);
-        await templates.DeleteAsync(origin, cancellationToken).ConfigureAwait(false);
+        await templates.CopyForAsync(State, template, origin, cancellationToken);
+        await Task.WhenAll(DatabaseHosts.Select(host => PrepareAsync(host, origin, cancellationToken)));
+        await templates.DeleteAsync(origin, cancellationToken);
         progress?.Report("Starting Corosync and Pacemaker");
-        await Task.WhenAll(DatabaseHosts.Append(Application).Select(host => StartUnitsAsync(host, cancellationToken))).ConfigureAwait(false);
+        await Task.WhenAll(DatabaseHosts.Append(Application).Select(host => StartUnitsAsync(host, cancellationToken)));
     }
 
     /// <summary>What was started, to be written down.</summary>
@@ -156,11 +156,11 @@ internal sealed partial class PacemakerHosts
                     new(Path.Combine(disk, "postgres"), Paths.Own),
                     .. File.Exists(Functions) ? new HostMount[] { new(Functions, OcfFunctions.Installed) } : [],
                 ],
-                cancellationToken).ConfigureAwait(false));
+                cancellationToken));
         }
 
         DatabaseHosts = hosts;
-        Application = await AddAsync("app", _ => [], cancellationToken).ConfigureAwait(false);
+        Application = await AddAsync("app", _ => [], cancellationToken);
         State = State with
         {
             Servers = [.. hosts.Select(host => new PlaygroundState.Server(host.Name, ServerPort, AgentPort, HttpPort) { Host = host.Address })],
@@ -200,7 +200,7 @@ internal sealed partial class PacemakerHosts
         });
         Write(ConfigFile, ConfigRenderer.Render(config, comments: true));
         PlaygroundAccess.WritePasswords(State, Paths.Cluster, Write);
-        var version = await _programs.PgBouncerVersionAsync(Network.Time, cancellationToken).ConfigureAwait(false);
+        var version = await _programs.PgBouncerVersionAsync(Network.Time, cancellationToken);
         foreach (var pooler in State.Poolers)
         {
             // The file with its process id goes with the power, as one in /run does.
@@ -213,7 +213,7 @@ internal sealed partial class PacemakerHosts
         if (_options.Agents)
         {
             _agent = await AgentProgram.PrepareAsync(
-                _options.AgentExecutable ?? AgentProgram.FindBesideProgram(), _account, Paths.Cluster.Of("agent"), Network.Time, cancellationToken).ConfigureAwait(false);
+                _options.AgentExecutable ?? AgentProgram.FindBesideProgram(), _account, Paths.Cluster.Of("agent"), Network.Time, cancellationToken);
         }
     }
 
@@ -221,18 +221,18 @@ internal sealed partial class PacemakerHosts
     private async Task PrepareAsync(NamespaceHost host, string template, CancellationToken cancellationToken)
     {
         var server = State.Servers.Single(server => server.Name == host.Name);
-        await host.RunAsync(new ProgramCommand("cp", ["-a", "--reflink=auto", template, Paths.DataDirectory]) { Account = _account, WorkingDirectory = "/" }, cancellationToken).ConfigureAwait(false);
+        await host.RunAsync(new ProgramCommand("cp", ["-a", "--reflink=auto", template, Paths.DataDirectory]) { Account = _account, WorkingDirectory = "/" }, cancellationToken);
         await host.WriteAsync(
-            Path.Combine(Paths.DataDirectory, "postgresql.conf"), PlaygroundFiles.PostgresConf(State, Paths.Cluster, server), _account, "600", cancellationToken).ConfigureAwait(false);
-        await host.WriteAsync(Path.Combine(PacemakerPaths.CorosyncDirectory, "corosync.conf"), PacemakerFiles.Corosync(State), null, "644", cancellationToken).ConfigureAwait(false);
+            Path.Combine(Paths.DataDirectory, "postgresql.conf"), PlaygroundFiles.PostgresConf(State, Paths.Cluster, server), _account, "600", cancellationToken);
+        await host.WriteAsync(Path.Combine(PacemakerPaths.CorosyncDirectory, "corosync.conf"), PacemakerFiles.Corosync(State), null, "644", cancellationToken);
 
         // Whoever is the first to come up begins with it; so do the others, and it is the same.
         var owner = OsAccount.Find(PacemakerPrograms.User)!;
         await RunAsync(
             host, "install",
-            ["-d", "-m", "750", "-o", PacemakerPrograms.User, "-g", PacemakerPrograms.Group, PacemakerPaths.CibDirectory, PacemakerPaths.CoreDirectory], cancellationToken).ConfigureAwait(false);
+            ["-d", "-m", "750", "-o", PacemakerPrograms.User, "-g", PacemakerPrograms.Group, PacemakerPaths.CibDirectory, PacemakerPaths.CoreDirectory], cancellationToken);
         await host.WriteAsync(
-            Path.Combine(PacemakerPaths.CibDirectory, "cib.xml"), PacemakerFiles.Cib(State, Paths, _programs.PostgresBin), owner, "600", cancellationToken).ConfigureAwait(false);
+            Path.Combine(PacemakerPaths.CibDirectory, "cib.xml"), PacemakerFiles.Cib(State, Paths, _programs.PostgresBin), owner, "600", cancellationToken);
     }
 
     private void AddUnits()
@@ -291,10 +291,10 @@ internal sealed partial class PacemakerHosts
     {
         foreach (var unit in _units.Where(unit => unit.Host == host))
         {
-            await unit.StartAsync(cancellationToken).ConfigureAwait(false);
+            await unit.StartAsync(cancellationToken);
             if (unit.Name == CorosyncUnit(host.Name))
             {
-                await WaitForCorosyncAsync(unit, cancellationToken).ConfigureAwait(false);
+                await WaitForCorosyncAsync(unit, cancellationToken);
             }
         }
     }
@@ -307,7 +307,7 @@ internal sealed partial class PacemakerHosts
         {
             try
             {
-                await RunAsync(unit.Host, PacemakerPrograms.CorosyncCfgTool, ["-s"], cancellationToken).ConfigureAwait(false);
+                await RunAsync(unit.Host, PacemakerPrograms.CorosyncCfgTool, ["-s"], cancellationToken);
                 return;
             }
             catch (PgClusterException e)
@@ -318,7 +318,7 @@ internal sealed partial class PacemakerHosts
                 }
             }
 
-            await Task.Delay(Look, Network.Time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Look, Network.Time, cancellationToken);
         }
     }
 

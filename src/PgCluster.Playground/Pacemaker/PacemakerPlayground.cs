@@ -26,7 +26,7 @@ internal static class PacemakerPlayground
                 Reason.InvalidArgument, $"Playground '{other.Name}' is one with Pacemaker already, and its hosts have the only network there is for them: remove it first.") { Target = other.Name };
         }
 
-        await HostNetwork.ThrowIfTakenAsync(time, cancellationToken).ConfigureAwait(false);
+        await HostNetwork.ThrowIfTakenAsync(time, cancellationToken);
     }
 
     /// <summary>Makes it; it serves when this returns.</summary>
@@ -34,8 +34,8 @@ internal static class PacemakerPlayground
         PlaygroundRun run, IPlaygroundLauncher launcher, PlaygroundOptions options, IProgress<string> progress, CancellationToken cancellationToken)
     {
         var network = await HostNetwork.CreateAsync(
-            new HostNetworkOptions { BaseDirectory = run.Paths.Root, Name = HostsName, OutlivesMaker = true }, run.Time, cancellationToken).ConfigureAwait(false);
-        await network.ConnectAsync(cancellationToken).ConfigureAwait(false);
+            new HostNetworkOptions { BaseDirectory = run.Paths.Root, Name = HostsName, OutlivesMaker = true }, run.Time, cancellationToken);
+        await network.ConnectAsync(cancellationToken);
         var hosts = new PacemakerHosts(
             network,
             new PacemakerHostsOptions
@@ -51,38 +51,37 @@ internal static class PacemakerPlayground
                 Settings = options.Settings,
             },
             run.Home);
-        await hosts.StartAsync(progress, cancellationToken).ConfigureAwait(false);
+        await hosts.StartAsync(progress, cancellationToken);
         await run.SaveAsync(
             state => state with { Servers = hosts.State.Servers, Etcd = hosts.State.Etcd, Poolers = hosts.State.Poolers, Processes = hosts.Processes() },
-            CancellationToken.None).ConfigureAwait(false);
+            CancellationToken.None);
 
         progress.Report("Waiting until Pacemaker has promoted a server and the others stream");
         await run.WaitAsync(
             async token =>
             {
                 // A look starts a program: not again at once.
-                var (roles, amiss) = await hosts.LookAsync(token).ConfigureAwait(false);
-                await Task.Delay(roles is null ? Look : TimeSpan.Zero, run.Time, token).ConfigureAwait(false);
+                var (roles, amiss) = await hosts.LookAsync(token);
+                await Task.Delay(roles is null ? Look : TimeSpan.Zero, run.Time, token);
                 return roles is null ? $"Pacemaker ({amiss})" : null;
             },
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken);
         progress.Report("Waiting until everything answers");
         if (launcher.StartsAgents)
         {
-            var client = ClusterConnection.Open(hosts.ConfigFile, new Dictionary<string, string>());
-            await using (client.ConfigureAwait(false))
+            await using (var client = ClusterConnection.Open(hosts.ConfigFile, new Dictionary<string, string>()))
             {
-                await run.WaitAsync(token => FindMissingAgentAsync(client, token), cancellationToken).ConfigureAwait(false);
+                await run.WaitAsync(token => FindMissingAgentAsync(client, token), cancellationToken);
             }
         }
 
         var poolers = new PoolerCheck(run);
-        await run.WaitAsync(poolers.FindMissingAsync, cancellationToken).ConfigureAwait(false);
+        await run.WaitAsync(poolers.FindMissingAsync, cancellationToken);
     }
 
     private static async Task<string?> FindMissingAgentAsync(ClusterConnection client, CancellationToken cancellationToken)
     {
-        var nodes = await client.GetNodesAsync(cancellationToken).ConfigureAwait(false);
+        var nodes = await client.GetNodesAsync(cancellationToken);
         if (nodes.FirstOrDefault(node => node.State != NodeState.Running) is { } silent)
         {
             return $"the agent of {silent.Name} to say that its server runs and streams ({silent.State} {silent.Evidence})";
@@ -94,7 +93,7 @@ internal static class PacemakerPlayground
         }
 
         var address = PlaygroundFiles.Address(primary.Host, primary.Port);
-        return (await client.GetPoolersAsync(cancellationToken).ConfigureAwait(false)).FirstOrDefault(pooler => pooler.State != PoolerState.Active || pooler.PointsTo != address) is { } amiss
+        return (await client.GetPoolersAsync(cancellationToken)).FirstOrDefault(pooler => pooler.State != PoolerState.Active || pooler.PointsTo != address) is { } amiss
             ? $"pooler {amiss.Name} to lead to {address} ({amiss.State} {amiss.PointsTo} {amiss.Evidence})"
             : null;
     }
@@ -106,7 +105,7 @@ internal static class PacemakerPlayground
         var root = HostsOf(paths);
         if (HostNetworkState.TryRead(root) is { } state)
         {
-            await HostNetworkRemoval.RunAsync(root, state, time, cancellationToken).ConfigureAwait(false);
+            await HostNetworkRemoval.RunAsync(root, state, time, cancellationToken);
         }
         else if (Directory.Exists(root) && OsAccount.OwnerOf(root) == OsAccount.CurrentUserId)
         {
