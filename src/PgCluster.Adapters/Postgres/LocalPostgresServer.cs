@@ -3,6 +3,7 @@ using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Npgsql;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Archive;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Switchover;
 
@@ -13,7 +14,9 @@ namespace PgCluster.Adapters.Postgres;
 /// is taken for a running server; it lives in a session of its own, so it goes on when this process dies, and the next one adopts it. Runs as the
 /// owner of the data directory, or as root, which then acts as that owner.
 /// </summary>
-internal sealed partial class LocalPostgresServer : IPostgresServer
+internal sealed partial class LocalPostgresServer
+    : IPostgresServer, IServerProcess, IServerQueries, IServerReplication, IServerSettings, IStandbySource, IServerSetup,
+    IReplicationSlots, IServerInspection, IWalArchive
 {
     private const string StandbySignal = "standby.signal";
     private const UnixFileMode PrivateFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -55,6 +58,24 @@ internal sealed partial class LocalPostgresServer : IPostgresServer
         _collations = new CollationWatch(time);
         _program = new ProgramWatch(time);
     }
+
+    IServerProcess IPostgresServer.Process => this;
+
+    IServerQueries IPostgresServer.Queries => this;
+
+    IServerReplication IPostgresServer.Replication => this;
+
+    IServerSettings IPostgresServer.Settings => this;
+
+    IStandbySource IPostgresServer.StandbySource => this;
+
+    IServerSetup IPostgresServer.Setup => this;
+
+    IReplicationSlots IPostgresServer.Slots => this;
+
+    IServerInspection IPostgresServer.Inspection => this;
+
+    IWalArchive IPostgresServer.Archive => this;
 
     public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken)
     {

@@ -44,7 +44,7 @@ internal sealed class ArchiveLoop(NodeContext node)
         }
 
         _isLocked = _lockKeys.Count > 0;
-        return _isLocked && IsManaged ? TryAsync(node.Server.SuspendRestoreCommandAsync, cancellationToken) : Task.CompletedTask;
+        return _isLocked && IsManaged ? TryAsync(node.Server.Archive.SuspendRestoreCommandAsync, cancellationToken) : Task.CompletedTask;
     }
 
     private bool IsManaged => node is { WaitsFor: null, Status: { Restoring: false } status } && node.Cluster?.IsForeign(status.SystemIdentifier) != true;
@@ -69,21 +69,21 @@ internal sealed class ArchiveLoop(NodeContext node)
         // A standby connects to its upstream only after it has replayed its own WAL, and would ask the archive for each segment of that.
         var isReplaying = !isRunning && status.ReplayLsn > _replayed;
         _replayed = status.ReplayLsn;
-        if (!(isLocked && await node.Server.SuspendRestoreCommandAsync(cancellationToken)) && !isReplaying)
+        if (!(isLocked && await node.Server.Archive.SuspendRestoreCommandAsync(cancellationToken)) && !isReplaying)
         {
             var hold = isLocked ? node.Config.Failover.PauseExpiry : isRunning ? HoldWhenRunning : HoldOtherwise;
-            await node.Server.ResumeRestoreCommandAsync(hold, cancellationToken);
+            await node.Server.Archive.ResumeRestoreCommandAsync(hold, cancellationToken);
         }
 
         var isPrimary = status.Role == NodeRole.Primary;
         if (ArchiveRule.PositionFor(status, isPrimary ? status : node.LastSaidByLeader?.Postgres) is { } position)
         {
-            node.Server.RecordArchivePosition(position);
+            node.Server.Archive.RecordArchivePosition(position);
         }
 
         if (isPrimary && isRunning && status.Archive is not null)
         {
-            await node.Server.WatchInheritedWalAsync(cancellationToken);
+            await node.Server.Archive.WatchInheritedWalAsync(cancellationToken);
         }
     }
 

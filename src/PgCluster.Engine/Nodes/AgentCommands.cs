@@ -17,30 +17,30 @@ internal abstract class AgentCommands : ICommonNodeAgent
 
     public abstract Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken);
 
-    public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) => _node.Server.GetUnloggedTablesAsync(cancellationToken);
+    public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) => _node.Server.Inspection.GetUnloggedTablesAsync(cancellationToken);
 
     public Task<NodeInspection> InspectServerAsync(IReadOnlyList<string> upstreams, CancellationToken cancellationToken) =>
-        _node.Server.InspectServerAsync([.. upstreams.Distinct().Select(name => _node.Known(new(name, "", 0)))], cancellationToken);
+        _node.Server.Inspection.InspectServerAsync([.. upstreams.Distinct().Select(name => _node.Known(new(name, "", 0)))], cancellationToken);
 
     public async Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken) =>
-        [.. (await _node.Server.GetOpenTransactionsAsync(olderThan, cancellationToken)).Select(b => b with { Node = Name })];
+        [.. (await _node.Server.Queries.GetOpenTransactionsAsync(olderThan, cancellationToken)).Select(b => b with { Node = Name })];
 
     public async Task<int> TerminateSessionsAsync(OperationToken operation, IReadOnlyList<int> pids, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken);
-        return await _node.Server.TerminateSessionsAsync(pids, cancellationToken);
+        return await _node.Server.Queries.TerminateSessionsAsync(pids, cancellationToken);
     }
 
     public async Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken)
     {
         await VerifyAsync(operation, cancellationToken);
-        await _node.Server.CheckpointAsync(cancellationToken);
+        await _node.Server.Queries.CheckpointAsync(cancellationToken);
     }
 
-    public Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) => _node.Server.WaitForReplayAsync(lsn, cancellationToken);
+    public Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) => _node.Server.Replication.WaitForReplayAsync(lsn, cancellationToken);
 
     public async Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) =>
-        await _node.Server.GetSessionsAsync(cancellationToken);
+        await _node.Server.Queries.GetSessionsAsync(cancellationToken);
 
     /// <summary>Refuses a caller that may not command this server.</summary>
     private protected virtual Task VerifyAsync(OperationToken operation, CancellationToken cancellationToken) => VerifyLockAsync(operation, cancellationToken);

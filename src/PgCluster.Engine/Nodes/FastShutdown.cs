@@ -9,7 +9,7 @@ internal static class FastShutdown
         if (!await TryAsync(node.Server, patience, node.Time))
         {
             NodeLog.ShutdownTooSlow(node.Logger, patience.TotalSeconds);
-            await node.Server.StopAsync(ShutdownMode.Immediate, CancellationToken.None);
+            await node.Server.Process.StopAsync(ShutdownMode.Immediate, CancellationToken.None);
         }
     }
 
@@ -17,12 +17,12 @@ internal static class FastShutdown
     public static async Task<bool> TryAsync(IPostgresServer server, TimeSpan patience, TimeProvider time)
     {
         using var stalled = new CancellationTokenSource(patience, time);
-        var progress = server.ReadCheckpointProgress();
-        var stop = server.StopAsync(ShutdownMode.Fast, stalled.Token);
+        var progress = server.Process.ReadCheckpointProgress();
+        var stop = server.Process.StopAsync(ShutdownMode.Fast, stalled.Token);
         while (!stop.IsCompleted)
         {
             await Task.WhenAny(stop, Task.Delay(patience / 10, time));
-            if (server.ReadCheckpointProgress() is { } now && now != progress)
+            if (server.Process.ReadCheckpointProgress() is { } now && now != progress)
             {
                 progress = now;
                 stalled.CancelAfter(patience);

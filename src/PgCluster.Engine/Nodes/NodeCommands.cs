@@ -65,7 +65,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         NodeLog.Stopping(_node.Logger, operation.Id, target, expiry.TotalSeconds);
         ArmReturnTimer(operation.Id, status.PostmasterPid, expiry);
 
-        var shutdown = await _node.Server.StopAsync(mode, cancellationToken);
+        var shutdown = await _node.Server.Process.StopAsync(mode, cancellationToken);
         await _node.MarkDeposedAsync();
 
         // The leadership stays with this node until the target takes it over: nobody else is to be elected meanwhile.
@@ -122,7 +122,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
             // Not with the caller's token: one that dies now must not leave a server behind that is a standby on disk and down. Until this is done
             // the return timer stays armed.
             using var budget = new CancellationTokenSource(_node.Config.Failover.FollowTimeout, _node.Time);
-            await _node.Server.FollowAsync(await WithSlotAsync(upstream, budget.Token), budget.Token);
+            await _node.Server.Replication.FollowAsync(await WithSlotAsync(upstream, budget.Token), budget.Token);
             _node.Intend(i => i.Settle());
             await _node.Lease.ReleaseAsync($"it replicates from {upstream.Name}", cancellationToken);
         }
@@ -131,7 +131,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     }
 
     public async Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken) =>
-        await _node.Server.SurveyAsync([.. others.Select(o => _node.Known(o))], cancellationToken) with { AgentVersion = _node.Version };
+        await _node.Server.Setup.SurveyAsync([.. others.Select(o => _node.Known(o))], cancellationToken) with { AgentVersion = _node.Version };
 
     public async Task AdoptAsync(OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken)
     {
@@ -150,7 +150,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
                 throw new PgClusterException(Reason.PlanStale, $"{Name} is {status.Role} and {status.State}: {status.Evidence}") { Target = Name };
             }
 
-            await _node.Server.FollowAsync(upstream, cancellationToken);
+            await _node.Server.Replication.FollowAsync(upstream, cancellationToken);
         }
 
         await UntilStreamingAsync(upstream, 0, cancellationToken);
@@ -161,7 +161,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         using var gate = await _node.EnterAsync(cancellationToken);
         await VerifyLockAsync(operation, cancellationToken);
         await RefuseIfKnownAsync(cancellationToken);
-        return await _node.Server.MakeNewAsync(NewServerOrder.For(_node.Config, _node.Self, operation.Id, locale, encoding), cancellationToken);
+        return await _node.Server.Setup.MakeNewAsync(NewServerOrder.For(_node.Config, _node.Self, operation.Id, locale, encoding), cancellationToken);
     }
 
     public async Task BeginServerAsync(OperationToken operation, CancellationToken cancellationToken)
@@ -169,7 +169,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         using var gate = await _node.EnterAsync(cancellationToken);
         await VerifyLockAsync(operation, cancellationToken);
         await RefuseIfKnownAsync(cancellationToken);
-        await _node.Server.PlaceNewAsync(operation.Id, cancellationToken);
+        await _node.Server.Setup.PlaceNewAsync(operation.Id, cancellationToken);
 
         // It is down because nobody has started it yet, not because a person wants it so.
         _node.Intend(i => i.Stop());
@@ -179,7 +179,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     public async Task<bool> DiscardServerAsync(OperationToken operation, CancellationToken cancellationToken)
     {
         using var gate = await _node.EnterAsync(cancellationToken);
-        return await _node.Server.DiscardNewAsync(operation.Id, cancellationToken);
+        return await _node.Server.Setup.DiscardNewAsync(operation.Id, cancellationToken);
     }
 
     /// <summary>Only a cluster that nobody has ever led can be made.</summary>
@@ -310,7 +310,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         using var budget = new CancellationTokenSource(_node.Config.Failover.RestartTimeout, _node.Time);
         try
         {
-            await _node.Server.StartAsync(budget.Token);
+            await _node.Server.Process.StartAsync(budget.Token);
             _node.Intend(i => i.Started());
             return null;
         }
@@ -339,11 +339,11 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
                 throw new PgClusterException(Reason.PlanStale, $"operation {operationId} was abandoned, but {Name} does not lead any more") { Target = Name };
             }
 
-            await _node.Server.StartAsync(_node.Lease.Token);
+            await _node.Server.Process.StartAsync(_node.Lease.Token);
         }
         else
         {
-            await _node.Server.FollowAsync(await WithSlotAsync(_node.UpstreamOf(decision.Target), cancellationToken), cancellationToken);
+            await _node.Server.Replication.FollowAsync(await WithSlotAsync(_node.UpstreamOf(decision.Target), cancellationToken), cancellationToken);
             await _node.Lease.ReleaseAsync($"it replicates from {decision.Target}", cancellationToken);
         }
 

@@ -174,7 +174,7 @@ internal sealed class NodeLeader
         {
             // A start that has not yet created its postmaster would otherwise do so after the stop.
             await Task.WhenAny(start).WaitAsync(budget.Token);
-            await _node.Server.StopAsync(ShutdownMode.Fast, budget.Token);
+            await _node.Server.Process.StopAsync(ShutdownMode.Fast, budget.Token);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
@@ -288,7 +288,7 @@ internal sealed class NodeLeader
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, end.Token, _node.Lease.Token);
         try
         {
-            var start = _node.Server.StartAsync(linked.Token);
+            var start = _node.Server.Process.StartAsync(linked.Token);
             _endStart = () =>
             {
                 end.Cancel();
@@ -336,7 +336,7 @@ internal sealed class NodeLeader
         using var budget = new CancellationTokenSource(StopBudget, _node.Time);
         try
         {
-            await _node.Server.KillAsync(budget.Token);
+            await _node.Server.Process.KillAsync(budget.Token);
         }
         catch (OperationCanceledException)
         {

@@ -162,7 +162,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         _node.RefuseUnlessOurs(status);
         if (status is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
         {
-            await _node.Server.DetachFromUpstreamAsync(ReplayBudget, cancellationToken);
+            await _node.Server.Replication.DetachFromUpstreamAsync(ReplayBudget, cancellationToken);
             status = await _node.Server.ProbeAsync(cancellationToken);
         }
 
@@ -195,7 +195,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
             if (await _node.Store.GetLeaderAsync(cancellationToken) is { } leader && leader.Node != _node.Self.Name && leader.Term != _votedAgainst)
             {
                 _node.RefuseUnlessOurs(status);
-                await _node.Server.FollowAsync(_node.UpstreamOf(leader.Node), cancellationToken);
+                await _node.Server.Replication.FollowAsync(_node.UpstreamOf(leader.Node), cancellationToken);
                 _node.PutRoundsOff(UntilPromotedAndServing);
             }
         }
@@ -313,7 +313,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         int timeline;
         try
         {
-            timeline = await _node.Server.PromoteAsync(_node.Lease.Token);
+            timeline = await _node.Server.Replication.PromoteAsync(_node.Lease.Token);
         }
         catch (PgClusterException e)
         {

@@ -34,7 +34,7 @@ internal sealed class NodeRejoin(NodeContext node)
         var leader = node.LeaderOf(situation);
         var rules = node.Config.Rejoin;
         var plan = RejoinRule.DecideForAgent(
-            await node.Server.InspectAsync(leader, cancellationToken),
+            await node.Server.StandbySource.InspectAsync(leader, cancellationToken),
             new RejoinOptions { AllowRewind = rules.Rewind, AllowClone = rules.BaseBackup, KeepCopy = rules.KeepCopy },
             _streamedIn == situation.Leader.Term ? int.MaxValue : situation.LastLeader?.ReplacedTimeline ?? 0,
             node.HasRewrittenWal);
@@ -77,10 +77,10 @@ internal sealed class NodeRejoin(NodeContext node)
     /// <summary>What <see cref="RejoinRule"/> decides by, and what a new copy would bring over where the upstream says so.</summary>
     public async Task<RejoinInspection> InspectAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {
-        var situation = await node.Server.InspectAsync(upstream, cancellationToken);
+        var situation = await node.Server.StandbySource.InspectAsync(upstream, cancellationToken);
         try
         {
-            return new RejoinInspection(situation, await node.Server.GetCopySizeAsync(upstream, cancellationToken));
+            return new RejoinInspection(situation, await node.Server.StandbySource.GetCopySizeAsync(upstream, cancellationToken));
         }
         catch (PgClusterException)
         {
@@ -97,7 +97,7 @@ internal sealed class NodeRejoin(NodeContext node)
             throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name} leads by now") { Target = node.Self.Name };
         }
 
-        var situation = await node.Server.InspectAsync(upstream, cancellationToken);
+        var situation = await node.Server.StandbySource.InspectAsync(upstream, cancellationToken);
         var plan = RejoinRule.Decide(situation, order.Options);
         return order.Against(plan) is { } against
             ? throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name}: {against}") { Target = node.Self.Name }
@@ -111,7 +111,7 @@ internal sealed class NodeRejoin(NodeContext node)
         {
             // Whatever becomes of this: a later look may go on with it.
             node.Intend(i => i.Stop());
-            await node.Server.StopAsync(ShutdownMode.Fast, cancellationToken);
+            await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
         }
 
         var outcome = await ComeBackUnlessReplacedAsync(plan, leader, mayClone, cancellationToken);
@@ -173,8 +173,8 @@ internal sealed class NodeRejoin(NodeContext node)
         {
             try
             {
-                var rewound = await node.Server.RewindAsync(leader, plan.KeepCopy, cancellationToken);
-                await node.Server.FollowAsync(leader, cancellationToken);
+                var rewound = await node.Server.StandbySource.RewindAsync(leader, plan.KeepCopy, cancellationToken);
+                await node.Server.Replication.FollowAsync(leader, cancellationToken);
                 return new RejoinOutcome(RejoinMethod.Rewind, rewound.KeptDirectory);
             }
             catch (PgClusterException e) when (mayClone)
@@ -182,17 +182,17 @@ internal sealed class NodeRejoin(NodeContext node)
                 NodeLog.RewindFailed(node.Logger, e.Message);
 
                 // It may have come as far as to start.
-                await node.Server.StopAsync(ShutdownMode.Fast, cancellationToken);
+                await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
             }
         }
 
         if (plan.Method == RejoinMethod.Follow)
         {
-            await node.Server.FollowAsync(leader, cancellationToken);
+            await node.Server.Replication.FollowAsync(leader, cancellationToken);
             return new RejoinOutcome(RejoinMethod.Follow, null);
         }
 
-        var cloned = await node.Server.CloneAsync(leader, plan.KeepCopy, null, cancellationToken);
+        var cloned = await node.Server.StandbySource.CloneAsync(leader, plan.KeepCopy, null, cancellationToken);
         return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory);
     }
 

@@ -60,13 +60,13 @@ internal sealed class NodeSlots
         var former = AdoptedSlots.Pending(_node.Cluster, _node.Time.GetUtcNow());
         if (SlotRule.Differ(server, kept))
         {
-            yield return () => _node.Server.EnsureSlotsAsync(kept, cancellationToken);
+            yield return () => _node.Server.Slots.EnsureSlotsAsync(kept, cancellationToken);
         }
 
         if (leaderSlots is not null && server.Role == NodeRole.Standby && mayAdvance)
         {
             var targets = ArchiveRule.HoldBack(leaderSlots, server, config.Rejoin.SlotWalLimit);
-            yield return () => _node.Server.AdvanceSlotsAsync(targets, cancellationToken);
+            yield return () => _node.Server.Slots.AdvanceSlotsAsync(targets, cancellationToken);
         }
 
         if (leaderSlots is not null && AdoptedSlots.MustMove(former, self, server, leaderSlots))
@@ -120,7 +120,7 @@ internal sealed class NodeSlots
 
     private async Task ChangeAsync(SlotChange change, CancellationToken cancellationToken)
     {
-        switch (await _node.Server.ChangeSlotAsync(change, cancellationToken) ? change : null)
+        switch (await _node.Server.Slots.ChangeSlotAsync(change, cancellationToken) ? change : null)
         {
             case SlotChange.Create:
                 SlotLog.Created(_node.Logger, change.Slot);
@@ -138,13 +138,13 @@ internal sealed class NodeSlots
     {
         var own = SlotName.Of(_node.Self.Name);
         SlotLog.Moving(_node.Logger, former, own);
-        return _node.Server.SetAsync(new Dictionary<string, string> { ["primary_slot_name"] = own }, cancellationToken);
+        return _node.Server.Settings.SetAsync(new Dictionary<string, string> { ["primary_slot_name"] = own }, cancellationToken);
     }
 
     private async Task KeepLogicalAsync(PostgresStatus server, IReadOnlyList<ReplicationSlot>? leaderSlots, CancellationToken cancellationToken)
     {
         if (server.Role == NodeRole.Standby && server.Slots.Any(s => s is { Logical: true, Synced: false })
-            && await _node.Server.DropFormerSlotsAsync(cancellationToken) is { Count: > 0 } dropped)
+            && await _node.Server.Slots.DropFormerSlotsAsync(cancellationToken) is { Count: > 0 } dropped)
         {
             NodeLog.FormerSlotsDropped(_node.Logger, string.Join(", ", dropped));
         }
@@ -152,7 +152,7 @@ internal sealed class NodeSlots
         if (LogicalSlots.MissingSettings(_node.Config, server, leaderSlots) is { Count: > 0 } missing)
         {
             NodeLog.ReplicationSettings(_node.Logger, string.Join(", ", missing.Select(s => $"{s.Key} = '{s.Value}'")));
-            await _node.Server.SetAsync(missing, cancellationToken);
+            await _node.Server.Settings.SetAsync(missing, cancellationToken);
         }
 
         if (leaderSlots is null && _marking.IsCompleted
@@ -168,7 +168,7 @@ internal sealed class NodeSlots
     {
         try
         {
-            await _node.Server.MarkLogicalSlotAsync(slot, cancellationToken);
+            await _node.Server.Slots.MarkLogicalSlotAsync(slot, cancellationToken);
             NodeLog.SlotMarked(_node.Logger, slot);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)

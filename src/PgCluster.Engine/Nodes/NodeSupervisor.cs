@@ -298,7 +298,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         using var limit = new TimeLimit(_node.Config.Failover.RestartTimeout, _node.Time, cancellationToken);
         try
         {
-            await _node.Server.StartAsync(limit.Token);
+            await _node.Server.Process.StartAsync(limit.Token);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -364,11 +364,11 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
                 _rejoin.NoteStreaming(situation, upstream);
                 if (situation.Server.UpstreamAddress != NodeContext.TextOf(upstream) || (upstream.Slot is { } slot && slot != situation.Server.UpstreamSlot))
                 {
-                    await _node.Server.FollowAsync(upstream, cancellationToken);
+                    await _node.Server.Replication.FollowAsync(upstream, cancellationToken);
                 }
                 else if (!_cleanedUp)
                 {
-                    await _node.Server.CleanUpAfterRejoinAsync(cancellationToken);
+                    await _node.Server.StandbySource.CleanUpAfterRejoinAsync(cancellationToken);
                     _cleanedUp = true;
                 }
 
@@ -507,8 +507,8 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
             if (_node.Status is { PostmasterPid: > 0 and var postmaster })
             {
                 // In this order: what is waited for is never newer than what is held.
-                var exit = _node.Server.WaitForExitAsync(cancellationToken);
-                using var listeners = _node.Server.HoldListeners();
+                var exit = _node.Server.Process.WaitForExitAsync(cancellationToken);
+                using var listeners = _node.Server.Process.HoldListeners();
                 await exit;
 
                 // Before anything is looked at: each moment until clients wait, one more of them fails. A promotion may restart its standby.

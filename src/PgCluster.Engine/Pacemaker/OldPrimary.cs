@@ -70,7 +70,7 @@ internal sealed class OldPrimary(PacemakerContext node)
         var proven = "no lock file was in the way";
         if (node.Pacemaker.HasLockFile(roles.Resource.TemporaryDirectory))
         {
-            var plan = RejoinRule.Decide(await node.Server.InspectAsync(upstream, cancellationToken), new RejoinOptions());
+            var plan = RejoinRule.Decide(await node.Server.StandbySource.InspectAsync(upstream, cancellationToken), new RejoinOptions());
             if (plan.Method != RejoinMethod.Follow)
             {
                 throw new PgClusterException(Reason.NodeNeeded, $"{node.Self.Name} cannot simply replicate from {upstream.Name}: {plan.Why}; Repair-PgClusterNode brings it back") { Target = node.Self.Name };

@@ -118,7 +118,7 @@ internal sealed class PacemakerCommands : AgentCommands, IPacemakerAgent
     }
 
     public override async Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken) =>
-        new(await _node.Server.InspectAsync(_node.Known(upstream), cancellationToken), null);
+        new(await _node.Server.StandbySource.InspectAsync(_node.Known(upstream), cancellationToken), null);
 
     public override async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {

@@ -20,7 +20,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
             throw new PgClusterException(Reason.PlanStale, $"Pacemaker has {roles.Primary?.Node.Name ?? "nobody"} as the primary by now") { Target = node.Self.Name };
         }
 
-        var situation = await node.Server.InspectAsync(upstream, cancellationToken);
+        var situation = await node.Server.StandbySource.InspectAsync(upstream, cancellationToken);
         var plan = RejoinRule.Decide(situation, order.Options);
         RefuseIdle(node.Seen!.Report);
         if (order.Against(plan) is { } against)
@@ -59,7 +59,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
             return new RejoinOutcome(RejoinMethod.Rewind, rewound.KeptDirectory);
         }
 
-        var cloned = await node.Server.CloneAsync(upstream, plan.KeepCopy, ct => StartAsync(resource, standby, ct), cancellationToken);
+        var cloned = await node.Server.StandbySource.CloneAsync(upstream, plan.KeepCopy, ct => StartAsync(resource, standby, ct), cancellationToken);
         return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory);
     }
 
@@ -70,7 +70,7 @@ internal sealed class PacemakerRejoin(PacemakerContext node, PendingCleanups cle
         node.Pacemaker.MakeLockFile(resource.TemporaryDirectory);
         try
         {
-            return await node.Server.RewindAsync(upstream, plan.KeepCopy, cancellationToken);
+            return await node.Server.StandbySource.RewindAsync(upstream, plan.KeepCopy, cancellationToken);
         }
         catch (PgClusterException e) when (mayClone)
         {

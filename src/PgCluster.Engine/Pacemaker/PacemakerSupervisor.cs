@@ -83,7 +83,7 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
         var streams = own is { Role: NodeRole.Standby, State: NodeState.Running };
         if (streams && !_cleanedUp)
         {
-            await _node.Server.CleanUpAfterRejoinAsync(cancellationToken);
+            await _node.Server.StandbySource.CleanUpAfterRejoinAsync(cancellationToken);
         }
 
         _cleanedUp = streams;

@@ -75,7 +75,7 @@ internal sealed partial class RedirectSettler(
         }
 
         _unattended = locked ? null : _unattended is { } since && since.Run == redirect.RunId ? since : (redirect.RunId, time.GetTimestamp());
-        var pointer = await server.ReadPointerAsync(redirect.SourceDatabase, cancellationToken);
+        var pointer = await server.Queries.ReadPointerAsync(redirect.SourceDatabase, cancellationToken);
         switch (RedirectDecider.Decide(redirect, pointer, _unattended is { } began ? time.GetElapsedTime(began.Since) : TimeSpan.Zero, patience))
         {
             case RedirectAction.Activate:
@@ -115,7 +115,7 @@ internal sealed partial class RedirectSettler(
     {
         try
         {
-            return (other, await server.IsPrimaryAsync(other.Host, other.Port, CancellationToken.None) ? null : "standby");
+            return (other, await server.Queries.IsPrimaryAsync(other.Host, other.Port, CancellationToken.None) ? null : "standby");
         }
         catch (PgClusterException e)
         {

@@ -69,7 +69,7 @@ internal sealed partial class SynchronousStandbyLoop(
         if (step.Enforce is { } list)
         {
             var (began, clock) = (time.GetUtcNow(), time.GetTimestamp());
-            await _server.SetSynchronousStandbysAsync(list.Text, cancellationToken);
+            await _server.Settings.SetSynchronousStandbysAsync(list.Text, cancellationToken);
             _written = list.Text;
             if (list.Text != _seen.Names)
             {
@@ -94,7 +94,7 @@ internal sealed partial class SynchronousStandbyLoop(
             ?? First(present, _config, _self, IsThere, ballot.State.SuspendedNodes.ContainsKey, _isVoter, ballot.LastLeader?.Node);
         if (!own.IsSameAs(present))
         {
-            await _server.SetSynchronousStandbysAsync(own.Text, cancellationToken);
+            await _server.Settings.SetSynchronousStandbysAsync(own.Text, cancellationToken);
             _written = own.Text;
         }
 

@@ -44,7 +44,7 @@ public sealed class LeaderLeftTests
             return new PostgresStatus { State = NodeState.Running, Role = NodeRole.Standby, Timeline = 1, Data = DataDirectoryState.Cluster };
         });
         using var decided = new SemaphoreSlim(0);
-        server.WhenForAnyArgs(s => s.FollowAsync(default!, Token)).Do(_ => decided.Release());
+        server.Replication.WhenForAnyArgs(s => s.FollowAsync(default!, Token)).Do(_ => decided.Release());
         var asked = new TaskCompletionSource();
         peers.Node("pg03").WhenForAnyArgs(n => n.VoteAsync(Token)).Do(_ => asked.TrySetResult());
 

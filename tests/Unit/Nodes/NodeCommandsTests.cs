@@ -51,7 +51,7 @@ public sealed class NodeCommandsTests : IAsyncDisposable
             State = NodeState.Running, Role = NodeRole.Primary, PostmasterPid = 77, Timeline = 1, Standbys = [new ReplicationPeer("pg02", "streaming", SyncState.Sync, null, null, null)],
         };
         _server.ProbeAsync(Arg.Any<CancellationToken>()).Returns(serves, serves with { State = NodeState.Starting });
-        _server.StopAsync(Arg.Is<ShutdownMode>(mode => mode != ShutdownMode.Immediate), Arg.Any<CancellationToken>()).Returns(async call =>
+        _server.Process.StopAsync(Arg.Is<ShutdownMode>(mode => mode != ShutdownMode.Immediate), Arg.Any<CancellationToken>()).Returns(async call =>
         {
             await Task.Delay(Timeout.Infinite, call.Arg<CancellationToken>());
             return new PostgresShutdown(true, Lsn.Zero, 1);
@@ -70,8 +70,8 @@ public sealed class NodeCommandsTests : IAsyncDisposable
 
         Received.InOrder(() =>
         {
-            _server.StopAsync(ShutdownMode.Immediate, Arg.Any<CancellationToken>());
-            _server.StartAsync(Arg.Any<CancellationToken>());
+            _server.Process.StopAsync(ShutdownMode.Immediate, Arg.Any<CancellationToken>());
+            _server.Process.StartAsync(Arg.Any<CancellationToken>());
         });
     }
 
@@ -79,7 +79,7 @@ public sealed class NodeCommandsTests : IAsyncDisposable
     public async Task A_full_disk_does_not_keep_a_forgotten_operation_from_being_settled()
     {
         _server.ProbeAsync(Arg.Any<CancellationToken>()).Returns(new PostgresStatus { State = NodeState.Stopped, Role = NodeRole.Primary, Timeline = 1 });
-        _server.StartAsync(Arg.Any<CancellationToken>()).Returns(Task.FromException(new IOException("No space left on device")), Task.CompletedTask);
+        _server.Process.StartAsync(Arg.Any<CancellationToken>()).Returns(Task.FromException(new IOException("No space left on device")), Task.CompletedTask);
 
         _agent.Commands.ArmReturnTimer(Operation.Id, null, Expiry);
         await _time.WhenTimerAsync(Expiry);
@@ -88,6 +88,6 @@ public sealed class NodeCommandsTests : IAsyncDisposable
         _time.Advance(Config.Agent.KeyRetryInterval);
 
         await _agent.Commands.ReturnTimer.WaitAsync(TimeSpan.FromSeconds(20), Token);
-        await _server.Received(2).StartAsync(Arg.Any<CancellationToken>());
+        await _server.Process.Received(2).StartAsync(Arg.Any<CancellationToken>());
     }
 }

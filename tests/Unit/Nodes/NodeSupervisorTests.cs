@@ -58,8 +58,8 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
         _guard.Start = _ => Task.FromException(new PgClusterException(Reason.MissingProgram, "the guard did not start"));
         Leads(leader);
         Is(role, state);
-        _server.WhenForAnyArgs(s => s.StopAsync(default, Token)).Do(_ => did.TrySetResult("stop"));
-        _server.WhenForAnyArgs(s => s.StartAsync(Token)).Do(_ => did.TrySetResult("start"));
+        _server.Process.WhenForAnyArgs(s => s.StopAsync(default, Token)).Do(_ => did.TrySetResult("stop"));
+        _server.Process.WhenForAnyArgs(s => s.StartAsync(Token)).Do(_ => did.TrySetResult("start"));
         using var end = CancellationTokenSource.CreateLinkedTokenSource(Token);
         var run = Task.Run(() => _agent.RunAsync(end.Token), Token);
 
@@ -81,7 +81,7 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
         var refused = await Record.ExceptionAsync(() => _agent.Commands.VoteAsync(Token));
 
         Assert.Equal(votes ? "" : "PlanStale", (refused as PgClusterException)?.Reason.ToString() ?? "");
-        Assert.Equal(votes ? 1 : 0, Calls(nameof(IPostgresServer.DetachFromUpstreamAsync)));
+        Assert.Equal(votes ? 1 : 0, Calls(nameof(IServerReplication.DetachFromUpstreamAsync)));
     }
 
     [Fact]
@@ -91,9 +91,9 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
         var copying = new TaskCompletionSource();
         Leads("pg02");
         Is(NodeRole.Standby, NodeState.Stopped);
-        _server.InspectAsync(default!, Token).ReturnsForAnyArgs(new RejoinSituation(
+        _server.StandbySource.InspectAsync(default!, Token).ReturnsForAnyArgs(new RejoinSituation(
             new RejoinNode { HasData = false }, new RejoinUpstream("pg02", "1", new TimelineHistory(1, []), new Lsn(9))));
-        _server.CloneAsync(default!, default, default, Token).ReturnsForAnyArgs(async c =>
+        _server.StandbySource.CloneAsync(default!, default, default, Token).ReturnsForAnyArgs(async c =>
         {
             copying.SetResult();
             await Task.Delay(Timeout.Infinite, c.ArgAt<CancellationToken>(3));
@@ -118,17 +118,17 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
         Leads("pg02");
         _keys[StoreKeys.Nodes + "pg02"] = new NodeReport("pg02", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }, "1", default).ToJson();
         Is(NodeRole.Standby, NodeState.NotStreaming);
-        _server.InspectAsync(default!, Token).ReturnsForAnyArgs(new RejoinSituation(
+        _server.StandbySource.InspectAsync(default!, Token).ReturnsForAnyArgs(new RejoinSituation(
             new RejoinNode { SystemIdentifier = "1", Running = true, Role = NodeRole.Standby, WalEnd = new Lsn(1), NextWal = new Lsn(1) },
             new RejoinUpstream("pg02", "1", new TimelineHistory(1, []), new Lsn(9)) { OldestWal = new Lsn(5) }));
-        _server.CloneAsync(default!, default, default, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "the disk is full"));
+        _server.StandbySource.CloneAsync(default!, default, default, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "the disk is full"));
         using var end = CancellationTokenSource.CreateLinkedTokenSource(Token);
         var run = Task.Run(() => _agent.RunAsync(end.Token), Token);
 
-        await UntilAsync(() => Calls(nameof(IPostgresServer.CloneAsync)) == 1);
-        var inspected = Calls(nameof(IPostgresServer.InspectAsync));
-        await UntilAsync(() => Calls(nameof(IPostgresServer.InspectAsync)) > inspected + 3);
-        Assert.Equal((1, 1), (Calls(nameof(IPostgresServer.StopAsync)), Calls(nameof(IPostgresServer.CloneAsync))));
+        await UntilAsync(() => Calls(nameof(IStandbySource.CloneAsync)) == 1);
+        var inspected = Calls(nameof(IStandbySource.InspectAsync));
+        await UntilAsync(() => Calls(nameof(IStandbySource.InspectAsync)) > inspected + 3);
+        Assert.Equal((1, 1), (Calls(nameof(IServerProcess.StopAsync)), Calls(nameof(IStandbySource.CloneAsync))));
         await end.CancelAsync();
         await run;
     }
@@ -140,15 +140,15 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
         Leads("pg02");
         _keys[StoreKeys.Nodes + "pg02"] = new NodeReport("pg02", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }, "1", default).ToJson();
         Is(NodeRole.Primary, NodeState.Crashed);
-        _server.InspectAsync(default!, Token).ReturnsForAnyArgs(new RejoinSituation(new RejoinNode { HasData = false }, new RejoinUpstream("pg02", "1", new TimelineHistory(1, []), new Lsn(9))));
-        _server.CloneAsync(default!, default, default, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "'pg_basebackup' failed:\nbegin\nthe disk is full"));
+        _server.StandbySource.InspectAsync(default!, Token).ReturnsForAnyArgs(new RejoinSituation(new RejoinNode { HasData = false }, new RejoinUpstream("pg02", "1", new TimelineHistory(1, []), new Lsn(9))));
+        _server.StandbySource.CloneAsync(default!, default, default, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "'pg_basebackup' failed:\nbegin\nthe disk is full"));
         using var end = CancellationTokenSource.CreateLinkedTokenSource(Token);
         var run = Task.Run(() => _agent.RunAsync(end.Token), Token);
 
-        await UntilAsync(() => Calls(nameof(IPostgresServer.CloneAsync)) == 1);
+        await UntilAsync(() => Calls(nameof(IStandbySource.CloneAsync)) == 1);
         var looked = Calls(nameof(IPostgresServer.ProbeAsync));
         await UntilAsync(() => Calls(nameof(IPostgresServer.ProbeAsync)) > looked + 10);
-        Assert.Equal(1, Calls(nameof(IPostgresServer.CloneAsync)));
+        Assert.Equal(1, Calls(nameof(IStandbySource.CloneAsync)));
         Assert.EndsWith("tried last: 'pg_basebackup' failed: the disk is full", _agent.Describe(new PostgresStatus { State = NodeState.Crashed }).Postgres.Evidence, StringComparison.Ordinal);
         await end.CancelAsync();
         await run;
@@ -159,7 +159,7 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
     {
         Leads("pg02");
         Is(NodeRole.Standby, NodeState.Stopped);
-        _server.StartAsync(Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "it ended: a library is missing\nIts log says:\n1\n2") { Target = "pg01" });
+        _server.Process.StartAsync(Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PostgresUnavailable, "it ended: a library is missing\nIts log says:\n1\n2") { Target = "pg01" });
         using var end = CancellationTokenSource.CreateLinkedTokenSource(Token);
         var run = Task.Run(() => _agent.RunAsync(end.Token), Token);
 
@@ -182,7 +182,7 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
         }
     }
 
-    private int Calls(string method) => _server.ReceivedCalls().Count(c => c.GetMethodInfo().Name == method);
+    private int Calls(string method) => _server.CallsOf(method);
 
     private void Is(NodeRole role, NodeState state) =>
         _server.ProbeAsync(Token).ReturnsForAnyArgs(new PostgresStatus { State = state, Role = role, Timeline = 1, Data = DataDirectoryState.Cluster });

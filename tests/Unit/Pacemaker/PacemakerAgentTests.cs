@@ -370,7 +370,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     public async Task A_rewind_begins_with_a_lock_file_that_keeps_Pacemaker_from_starting_what_is_half_done()
     {
         Inspected(own: "0/3000200", fork: "0/3000100");
-        _server.RewindAsync(default!, default, Token).ReturnsForAnyArgs(_ =>
+        _server.StandbySource.RewindAsync(default!, default, Token).ReturnsForAnyArgs(_ =>
         {
             _done.Enqueue("rewind");
             _server.ProbeAsync(Token).ReturnsForAnyArgs(new PostgresStatus { State = NodeState.Running, Role = NodeRole.Standby, PostmasterPid = 7 });
@@ -385,7 +385,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     public async Task A_copy_that_Pacemaker_does_not_start_is_not_waited_for_for_ever()
     {
         Inspected(own: "0/3000200", fork: "0/3000100");
-        _server.CloneAsync(default!, default, default, Token).ReturnsForAnyArgs(async c =>
+        _server.StandbySource.CloneAsync(default!, default, default, Token).ReturnsForAnyArgs(async c =>
         {
             Sees(RecordedFailure());
             await c.ArgAt<Func<CancellationToken, Task>>(2)(Token);
@@ -449,7 +449,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
 
     private void HasLockFile() => _pacemaker.HasLockFile(default!).ReturnsForAnyArgs(_ => !_done.Contains("rm"));
 
-    private void Inspected(string own, string fork) => _server.InspectAsync(default!, Token).ReturnsForAnyArgs(_ => Task.FromResult(new RejoinSituation(
+    private void Inspected(string own, string fork) => _server.StandbySource.InspectAsync(default!, Token).ReturnsForAnyArgs(_ => Task.FromResult(new RejoinSituation(
         new RejoinNode { SystemIdentifier = "1", CanBeRewound = true, CleanShutdown = true, Role = NodeRole.Standby, History = new TimelineHistory(1, []), WalEnd = Lsn.Parse(own), Checkpoint = Lsn.Parse("0/3000028") },
         new RejoinUpstream("pg02", "1", new TimelineHistory(2, [new TimelineSwitch(1, Lsn.Parse(fork))]), Lsn.Parse("0/4000000")))));
 

@@ -83,7 +83,7 @@ public sealed class RedirectSettlerTests
     [Fact]
     public async Task A_pointer_that_cannot_be_read_changes_nothing_and_stops_nobody()
     {
-        _server.ReadPointerAsync("orders", Arg.Any<CancellationToken>()).ThrowsAsync(new PgClusterException(Reason.PostgresUnavailable, "no answer"));
+        _server.Queries.ReadPointerAsync("orders", Arg.Any<CancellationToken>()).ThrowsAsync(new PgClusterException(Reason.PostgresUnavailable, "no answer"));
         await _settler.ReconcileAsync(locked: false, Token);
         _time.Advance(Patience);
 
@@ -100,12 +100,12 @@ public sealed class RedirectSettlerTests
         Stands((Pending with { State = RedirectState.Active }).ToJson());
         await _settler.ReconcileAsync(locked: false, Token);
 
-        Assert.Empty(_server.ReceivedCalls());
+        Assert.Empty(_server.Queries.ReceivedCalls());
         Assert.Empty(_written);
     }
 
     private void Points(string state) =>
-        _server.ReadPointerAsync("orders", Arg.Any<CancellationToken>()).Returns(new SourcePointer(state, Pending.RunId));
+        _server.Queries.ReadPointerAsync("orders", Arg.Any<CancellationToken>()).Returns(new SourcePointer(state, Pending.RunId));
 
     private void Stands(string? json) => _store.GetAsync(StoreKeys.Redirect, Arg.Any<CancellationToken>())
         .Returns(json is null ? null : new StoreEntry(StoreKeys.Redirect, json, 5, 7, 2));
