@@ -149,7 +149,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     {
         HasLockFile();
         Inspected(own: "0/3000200", fork: "0/3000100");
-        await RunUntilAsync(() => Logged().Any(m => m.Contains("needs a repair", StringComparison.Ordinal)) && _server.ReceivedCalls().Count(c => c.GetMethodInfo().Name == "InspectAsync") > 3);
+        await RunUntilAsync(() => Logged().Any(m => m.Contains("needs a repair", StringComparison.Ordinal)) && _server.CallsOf("InspectAsync") > 3);
 
         Assert.Empty(_done);
         Assert.Single(Logged(), m => m.Contains("needs a repair", StringComparison.Ordinal));
