@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Adapters.Postgres;
 
@@ -27,7 +28,7 @@ internal sealed class BaseBackup(
 
     /// <summary>Copies the upstream, with the node's own configuration.</summary>
     /// <returns>The data directory of the complete copy, which is not in place yet.</returns>
-    internal async Task<string> CopyAsync(CancellationToken cancellationToken)
+    internal async Task<string> CopyAsync(Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {
         var tablespaces = await link.ReadTablespacesAsync(cancellationToken);
         _places = CopyPlace.Find(dataDirectory, tablespaces);
@@ -45,9 +46,9 @@ internal sealed class BaseBackup(
             // Before the copy: whatever is wrong with one of these files costs no copy then.
             var own = SaveOwnFiles();
             var (source, environment) = link.ReplicationArguments("pgcluster-clone");
-            await tools.RunAsync(
+            await tools.CopyAsync(
                 "pg_basebackup", [.. _places.Select(ArgumentOf), "--dbname=" + source, "--wal-method=stream", "--checkpoint=fast", "--no-password", .. Slot],
-                environment, cancellationToken);
+                environment, progress, cancellationToken);
             if (own is not null)
             {
                 NodeFiles.Restore(own, _data.Copy, owner);

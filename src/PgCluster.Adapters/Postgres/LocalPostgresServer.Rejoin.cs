@@ -19,7 +19,7 @@ internal sealed partial class LocalPostgresServer
     private (ProcessIdentity Postmaster, long At, string? Text) _copyObstacle;
     private volatile bool _hasConfigurationObstacle;
 
-    public async Task<DetachedStandby> DetachFromUpstreamAsync(TimeSpan replayBudget, CancellationToken cancellationToken)
+    public async Task<DetachedStandby> DetachFromUpstreamAsync(CancellationToken cancellationToken)
     {
         var began = _time.GetTimestamp();
         _ = FindPostmaster() ?? throw Unavailable("cannot be detached from its upstream: it does not run");
@@ -36,7 +36,7 @@ internal sealed partial class LocalPostgresServer
             await using (var connection = await _sql.OpenAsync(cancellationToken))
             {
                 var look = await StandbySnapshot.TakeAsync(connection, cancellationToken);
-                var standby = await UpstreamDetachment.WaitAsync(connection, look, replayBudget, _time, cancellationToken)
+                var standby = await UpstreamDetachment.WaitAsync(connection, look, _time, cancellationToken)
                     ?? throw Unavailable("could not be detached from its upstream: it stopped being a standby");
                 if (await FindEndOfWalAsync(connection, standby.Timeline, standby.ReplayedLsn, cancellationToken) is { } end)
                 {
@@ -100,7 +100,8 @@ internal sealed partial class LocalPostgresServer
         return await ReachAsync(upstream, () => link.ReadSizeAsync(cancellationToken));
     }
 
-    public async Task<RejoinResult> RewindAsync(UpstreamAddress upstream, bool keepCopy, CancellationToken cancellationToken)
+    public async Task<RejoinResult> RewindAsync(
+        UpstreamAddress upstream, bool keepCopy, CancellationToken cancellationToken, Action<CopyProgress>? progress = null)
     {
         var began = _time.GetTimestamp();
         await _gate.WaitAsync(cancellationToken);
@@ -114,7 +115,7 @@ internal sealed partial class LocalPostgresServer
             RememberConfigFile();
             var rewind = new PgRewind(
                 _options.DataDirectory, FindBinDirectory(), FindConfigFile(), Rewinding(), link, Tools(), Owner, _time);
-            var changed = await ReachAsync(upstream, () => rewind.RunAsync(cancellationToken));
+            var changed = await ReachAsync(upstream, () => rewind.RunAsync(progress, cancellationToken));
             var inForce = await ConnectionInForceAsync(cancellationToken);
             EditAutoConf_NeedsGate(conf => SetUpstream(conf, upstream, inForce));
             DurableFile.Delete(InData(DetachedConnectionFile));
@@ -129,7 +130,9 @@ internal sealed partial class LocalPostgresServer
         }
     }
 
-    public async Task<RejoinResult> CloneAsync(UpstreamAddress upstream, bool keepOld, Func<CancellationToken, Task>? start, CancellationToken cancellationToken)
+    public async Task<RejoinResult> CloneAsync(
+        UpstreamAddress upstream, bool keepOld, Func<CancellationToken, Task>? start, CancellationToken cancellationToken,
+        Action<CopyProgress>? progress = null)
     {
         var began = _time.GetTimestamp();
         string? kept;
@@ -147,7 +150,7 @@ internal sealed partial class LocalPostgresServer
                 || await ReachAsync(upstream, () => NeedsOwnConfigurationAsync(link, cancellationToken));
             var listens = hasOwn ? null : await ReachAsync(upstream, () => link.ReadListenAddressesAsync(cancellationToken));
             var inForce = await ConnectionInForceAsync(cancellationToken);
-            var clone = await ReachAsync(upstream, () => backup.CopyAsync(cancellationToken));
+            var clone = await ReachAsync(upstream, () => backup.CopyAsync(progress, cancellationToken));
             EditAutoConf(
                 Path.Combine(clone, PostgresAutoConf.FileName),
                 conf => SetUpstream(conf, upstream, inForce) | (listens is not null && SetOwnAddress(conf, listens, upstream)));

@@ -167,32 +167,6 @@ internal sealed partial class LocalPostgresServer
         }
     }
 
-    public async Task MakePrimaryAsync(CancellationToken cancellationToken)
-    {
-        await _gate.WaitAsync(cancellationToken);
-        try
-        {
-            if (FindPostmaster() is { } postmaster)
-            {
-                throw Unavailable(string.Create(
-                    CultureInfo.InvariantCulture, $"runs (postmaster {postmaster.Pid}): what it is can only be changed while it is stopped"));
-            }
-
-            var control = await ReadControlAsync(cancellationToken);
-            if (control.State != ControlState.ShutDown)
-            {
-                // It would go on writing on the timeline it only read, and another server may have done the same.
-                throw Unavailable($"was not shut down as a primary (pg_control says {control.State}): promote it instead, that gives it a timeline of its own");
-            }
-
-            DurableFile.Delete(InData(StandbySignal));
-        }
-        finally
-        {
-            _gate.Release();
-        }
-    }
-
     public async Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken)
     {
         try

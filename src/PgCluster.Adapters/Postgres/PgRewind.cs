@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Rejoin;
 
 namespace PgCluster.Adapters.Postgres;
@@ -25,7 +26,7 @@ internal sealed class PgRewind(
 
     /// <summary>Rewinds. Afterwards the directory has the node's own files, and a <see cref="DeposedMark"/>; <see cref="RewindWork"/> still stands.</summary>
     /// <returns>False when there was nothing to take back.</returns>
-    internal async Task<bool> RunAsync(CancellationToken cancellationToken)
+    internal async Task<bool> RunAsync(Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {
         await tools.EndLeftoversAsync(cancellationToken);
 
@@ -68,7 +69,7 @@ internal sealed class PgRewind(
 
         if (_work.Phase == RewindPhase.Rewinding)
         {
-            await RewindAsync(cancellationToken);
+            await RewindAsync(progress, cancellationToken);
 
             // pg_rewind removes it as one of its last steps.
             _mark.Set();
@@ -201,17 +202,17 @@ internal sealed class PgRewind(
         NodeFiles.Restore(_work.OwnFiles, dataDirectory, owner);
     }
 
-    private async Task RewindAsync(CancellationToken cancellationToken)
+    private async Task RewindAsync(Action<CopyProgress>? progress, CancellationToken cancellationToken)
     {
         var (source, environment) = link.SuperuserArguments("pgcluster-rewind");
 
         // It learned to look for the configuration elsewhere in version 15.
         var canAsk = _configFile.Length == 0 || PostgresBinaries.ReadMajor(dataDirectory) >= 15;
         string[] archive = canAsk && await tools.HasRestoreCommandAsync(_serverArguments, cancellationToken) ? ["--restore-target-wal", .. _configFile] : [];
-        await tools.RunAsync(
+        await tools.CopyAsync(
             "pg_rewind",
             ["--target-pgdata=" + dataDirectory, "--source-server=" + source, "--no-ensure-shutdown", .. archive],
-            environment, cancellationToken);
+            environment, progress, cancellationToken);
     }
 
     /// <summary>pg_rewind counts only what a standby has replayed; what it merely received stands in the way as well.</summary>

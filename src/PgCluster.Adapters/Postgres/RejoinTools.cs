@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
+using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Adapters.Postgres;
 
@@ -16,13 +17,15 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
     /// <summary>Runs one to its end; however long that takes, only the token bounds it.</summary>
     /// <exception cref="PgClusterException">With its last lines when it fails.</exception>
     internal async Task<string> RunAsync(
-        string program, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string?> environment, CancellationToken cancellationToken, string? input = null)
+        string program, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string?> environment,
+        CancellationToken cancellationToken, string? input = null, Func<string, bool>? takeErrorLine = null)
     {
         var command = new ProgramCommand(Path.Combine(binDirectory, program), arguments)
         {
             Account = owner,
             WorkingDirectory = "/",
             Input = input,
+            TakeErrorLine = takeErrorLine,
             Environment = new Dictionary<string, string?>(environment) { [Mark] = dataDirectory, ["LC_ALL"] = "C" },
         };
         var result = await ProgramRunner.RunAsync(command, Timeout.InfiniteTimeSpan, time, cancellationToken);
@@ -41,6 +44,24 @@ internal sealed class RejoinTools(string node, string dataDirectory, string binD
             Target = node,
         };
     }
+
+    /// <summary>Runs pg_basebackup or pg_rewind. An error does not quote their progress lines.</summary>
+    internal Task CopyAsync(
+        string program, IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string?> environment, Action<CopyProgress>? progress,
+        CancellationToken cancellationToken) =>
+        RunAsync(program, [.. arguments, "--progress"], environment, cancellationToken, takeErrorLine: line =>
+        {
+            // "  1024/23456 kB (4%), 0/1 tablespace" or "  1024/23456 kB (4%) copied".
+            if (line.TrimStart().Split(' ') is not [var sizes, "kB", ..] || sizes.Split('/') is not [var first, var second]
+                || !long.TryParse(first, CultureInfo.InvariantCulture, out var done)
+                || !long.TryParse(second, CultureInfo.InvariantCulture, out var total))
+            {
+                return false;
+            }
+
+            progress?.Invoke(new CopyProgress(done * 1024, total * 1024));
+            return true;
+        });
 
     /// <summary>Whether the server can get WAL from an archive.</summary>
     /// <param name="configuration">postgres' arguments that name its configuration file, where that lies elsewhere than in the data directory.</param>

@@ -36,13 +36,12 @@ internal sealed class UpstreamDetachment
 
     /// <summary>Call it when the configuration is written. Null when the server stopped being a standby meanwhile.</summary>
     internal static async Task<DetachedStandby?> WaitAsync(
-        NpgsqlConnection connection, StandbySnapshot first, TimeSpan replayBudget, TimeProvider time, CancellationToken cancellationToken)
+        NpgsqlConnection connection, StandbySnapshot first, TimeProvider time, CancellationToken cancellationToken)
     {
         // A startup process that is in restore_command reads its configuration before it asks for a WAL receiver, however late that is.
         if (Begin(connection, first, time) is not { } detachment
             || !await detachment.WaitUntilReadAgainAsync(() => detachment.RestoreCommand() is not null, cancellationToken)
-            || !await detachment.WaitUntilNothingIsReceivedAsync(cancellationToken)
-            || !await detachment.WaitForReplayAsync(replayBudget, cancellationToken))
+            || !await detachment.WaitUntilNothingIsReceivedAsync(cancellationToken))
         {
             return null;
         }
@@ -123,41 +122,6 @@ internal sealed class UpstreamDetachment
             {
                 return false;
             }
-        }
-
-        return true;
-    }
-
-    private async Task<bool> WaitForReplayAsync(TimeSpan budget, CancellationToken cancellationToken)
-    {
-        var began = _time.GetTimestamp();
-        (Lsn Replayed, long Switches)? nudged = null;
-        while (_look.Replayed < _look.Received && _time.GetElapsedTime(began) < budget)
-        {
-            if (_oneSleep && _look.StartupWaitsFor == BetweenTries && !_before.IsPending(UnixSignal.Hangup))
-            {
-                if (nudged is { } last && last.Replayed == _look.Replayed && last.Switches < _before.Switches)
-                {
-                    // It looked again and found no whole record more: what was received ends in the middle of one.
-                    break;
-                }
-
-                if (nudged is null || nudged.Value.Switches < _before.Switches)
-                {
-                    // It would look at what the receiver wrote last only after wal_retrieve_retry_interval; any signal ends that sleep.
-                    nudged = (_look.Replayed, _before.Switches);
-                    _startup.Signal(UnixSignal.Hangup);
-                }
-            }
-
-            await Task.Delay(Poll, _time, cancellationToken);
-            if (!await LookAsync(cancellationToken))
-            {
-                return false;
-            }
-
-            // Asked for before the detachment and started only now, while replay is paused.
-            EndReceiver();
         }
 
         return true;

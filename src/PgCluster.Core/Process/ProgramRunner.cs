@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Globalization;
+using System.Text;
 using OsProcess = System.Diagnostics.Process;
 
 namespace PgCluster.Core.Process;
@@ -22,7 +23,9 @@ internal static class ProgramRunner
         {
             var input = FeedAsync(process, command.Input, deadline.Token);
             var output = process.StandardOutput.ReadToEndAsync(deadline.Token);
-            var error = process.StandardError.ReadToEndAsync(deadline.Token);
+            var error = command.TakeErrorLine is { } take
+                ? ReadLinesAsync(process.StandardError, take, deadline.Token)
+                : process.StandardError.ReadToEndAsync(deadline.Token);
             await process.WaitForExitAsync(deadline.Token).ConfigureAwait(false);
             if (command.MayLeaveChildren && process.ExitCode == 0)
             {
@@ -59,6 +62,20 @@ internal static class ProgramRunner
                 string.Create(
                     CultureInfo.InvariantCulture,
                     $"'{command.FileName}' failed with exit code {result.ExitCode}: {(result.Error.Length > 0 ? result.Error : result.Output).Trim()}"));
+    }
+
+    private static async Task<string> ReadLinesAsync(StreamReader reader, Func<string, bool> take, CancellationToken cancellationToken)
+    {
+        var rest = new StringBuilder();
+        while (await reader.ReadLineAsync(cancellationToken).ConfigureAwait(false) is { } line)
+        {
+            if (!take(line))
+            {
+                rest.Append(line).Append('\n');
+            }
+        }
+
+        return rest.ToString();
     }
 
     private static async Task FeedAsync(OsProcess process, string? input, CancellationToken cancellationToken)

@@ -21,13 +21,9 @@ internal interface IServerReplication
     /// emptied, what stood there is kept for <see cref="FollowAsync"/>, which alone brings it back. Success when it is detached already.
     /// A standby that ignores the reload is restarted; where that is impossible, the error names the file and line.
     /// </summary>
-    /// <param name="replayBudget">How long to wait for the replay of what was received; not reaching its end is no error.</param>
     /// <param name="cancellationToken">Ends the wait for the detachment; the standby may or may not be detached then.</param>
-    Task<DetachedStandby> DetachFromUpstreamAsync(TimeSpan replayBudget, CancellationToken cancellationToken);
+    Task<DetachedStandby> DetachFromUpstreamAsync(CancellationToken cancellationToken);
 
     /// <summary>Waits until this standby has replayed past <paramref name="lsn"/>, polling each millisecond. Returns what it has replayed.</summary>
     Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken);
-
-    /// <summary>Takes away standby.signal of a stopped server, so that it starts as the primary it was. Only sound after a clean shutdown as primary.</summary>
-    Task MakePrimaryAsync(CancellationToken cancellationToken);
 }

@@ -21,8 +21,10 @@ internal interface IStandbySource
     /// <param name="upstream">The primary to copy from and to follow.</param>
     /// <param name="keepCopy">Keep the WAL that is discarded, and pg_control, in DATADIR.diverged-TIME. Otherwise rejoin.keep_wal_limit applies.</param>
     /// <param name="cancellationToken">Ends it; it can be repeated.</param>
+    /// <param name="progress">Called about once a second, on any thread. It must neither block nor throw.</param>
     /// <exception cref="PgClusterException">With pg_rewind's last lines when it cannot: clone then.</exception>
-    Task<RejoinResult> RewindAsync(UpstreamAddress upstream, bool keepCopy, CancellationToken cancellationToken);
+    Task<RejoinResult> RewindAsync(
+        UpstreamAddress upstream, bool keepCopy, CancellationToken cancellationToken, Action<CopyProgress>? progress = null);
 
     /// <summary>
     /// Makes a new base backup of <paramref name="upstream"/> beside the data directory of this stopped server, gives it the node's own configuration, lets it
@@ -32,7 +34,10 @@ internal interface IStandbySource
     /// <param name="keepOld">Keep the old data directory as DATADIR.before-TIME. Otherwise its WAL is kept, within rejoin.keep_wal_limit.</param>
     /// <param name="start">What has it started, where somebody else is its parent; null for this object.</param>
     /// <param name="cancellationToken">Ends it; it can be repeated.</param>
-    Task<RejoinResult> CloneAsync(UpstreamAddress upstream, bool keepOld, Func<CancellationToken, Task>? start, CancellationToken cancellationToken);
+    /// <param name="progress">Called about once a second, on any thread. It must neither block nor throw.</param>
+    Task<RejoinResult> CloneAsync(
+        UpstreamAddress upstream, bool keepOld, Func<CancellationToken, Task>? start, CancellationToken cancellationToken,
+        Action<CopyProgress>? progress = null);
 
     /// <summary>
     /// Removes what a clone that was cut short left beside the data directory of a server that runs, the old data of one whose agent died before it saw the
@@ -40,3 +45,7 @@ internal interface IStandbySource
     /// </summary>
     Task CleanUpAfterRejoinAsync(CancellationToken cancellationToken);
 }
+
+/// <summary>How far a base backup or a rewind has come.</summary>
+/// <param name="BytesTotal">An estimate, which grows when the source does.</param>
+internal readonly record struct CopyProgress(long BytesDone, long BytesTotal);

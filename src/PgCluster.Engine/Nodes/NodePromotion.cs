@@ -16,9 +16,6 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
 {
     private static readonly TimeSpan BetweenElections = TimeSpan.FromMilliseconds(500);
 
-    // Replay goes on after the vote, and a promotion waits for its end.
-    private static readonly TimeSpan ReplayBudget = TimeSpan.Zero;
-
     // How long rounds that can wait leave the store and the new primary to the takeover.
     private static readonly TimeSpan UntilServing = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan UntilPromotedAndServing = TimeSpan.FromMilliseconds(250);
@@ -162,7 +159,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeFai
         _node.RefuseUnlessOurs(status);
         if (status is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
         {
-            await _node.Server.Replication.DetachFromUpstreamAsync(ReplayBudget, cancellationToken);
+            await _node.Server.Replication.DetachFromUpstreamAsync(cancellationToken);
             status = await _node.Server.ProbeAsync(cancellationToken);
         }
 

@@ -26,7 +26,7 @@ internal sealed record UpstreamAddress(string Name, string Host, int Port, strin
 /// <summary>A standby that was taken off its upstream.</summary>
 /// <param name="Timeline">Timeline it received last.</param>
 /// <param name="ReceivedLsn">Where what it has on disk ends: nothing beyond was or will be acknowledged by it.</param>
-/// <param name="ReplayedLsn">Where its replay stood when the budget ended or nothing was left to replay.</param>
+/// <param name="ReplayedLsn">Where its replay stood at that moment. Replay continues, and a promotion waits for its end.</param>
 internal sealed record DetachedStandby(int Timeline, Lsn ReceivedLsn, Lsn ReplayedLsn);
 
 /// <summary>What a rewind or a clone did.</summary>

@@ -127,45 +127,15 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task A_primary_that_runs_refuses_to_follow_or_to_be_made_a_primary()
+    public async Task A_primary_that_runs_refuses_to_follow()
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
         var server = _lab.Open(options);
         await server.StartAsync(Token);
         var follow = await Assert.ThrowsAsync<PgClusterException>(() => server.FollowAsync(new UpstreamAddress("pg02", "127.0.0.1", 1), Token));
         Assert.Equal(Reason.PostgresUnavailable, follow.Reason);
-        await Assert.ThrowsAsync<PgClusterException>(() => server.MakePrimaryAsync(Token));
         Assert.False(File.Exists(Path.Combine(options.DataDirectory, "standby.signal")));
         Assert.Equal(NodeRole.Primary, (await server.ProbeAsync(Token)).Role);
-    }
-
-    [Fact]
-    [Trait("Run", "all")]
-    public async Task A_stopped_primary_that_was_told_to_follow_becomes_the_primary_it_was()
-    {
-        var options = await _lab.CreatePrimaryAsync("pg01");
-        var server = _lab.Open(options);
-        await server.StartAsync(Token);
-        await server.StopAsync(ShutdownMode.Fast, Token);
-        await File.WriteAllTextAsync(Path.Combine(options.DataDirectory, "standby.signal"), "", Token);
-        Assert.Equal(NodeRole.Standby, (await server.ProbeAsync(Token)).Role);
-        await server.MakePrimaryAsync(Token);
-        await server.StartAsync(Token);
-        Assert.Equal((NodeRole.Primary, 1), ((await server.ProbeAsync(Token)).Role, (await server.ProbeAsync(Token)).Timeline));
-    }
-
-    [Fact]
-    [Trait("Run", "all")]
-    public async Task A_standby_that_was_shut_down_is_not_made_a_primary()
-    {
-        var options = await _lab.CreatePrimaryAsync("pg01");
-        await _lab.Open(options).StartAsync(Token);
-        var standby = _lab.Open(await _lab.CreateBackupAsync("pg02", options));
-        await standby.FollowAsync(Address(options), Token);
-        Assert.True((await standby.StopAsync(ShutdownMode.Fast, Token)).Clean);
-        var refused = await Assert.ThrowsAsync<PgClusterException>(() => standby.MakePrimaryAsync(Token));
-        Assert.Contains("promote", refused.Message, StringComparison.Ordinal);
-        Assert.Equal(NodeRole.Standby, (await standby.ProbeAsync(Token)).Role);
     }
 
     [Theory]

@@ -48,7 +48,7 @@ public sealed class OwnSessionTests : IAsyncDisposable
 
         await _lab["pg02"].StopAsync(ShutdownMode.Fast, Token);
         await _lab["pg02"].CloneAsync(_lab.Address("pg01"), false, null, Token);
-        await _lab["pg02"].DetachFromUpstreamAsync(TimeSpan.FromSeconds(5), Token);
+        await _lab["pg02"].DetachFromUpstreamAsync(Token);
         await _lab["pg02"].PromoteAsync(Token);
         await _lab["pg01"].CheckpointAsync(Token);
         await _lab["pg01"].KillAsync(Token);

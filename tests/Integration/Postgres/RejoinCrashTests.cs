@@ -85,7 +85,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
     public async Task A_rewind_is_not_repeated_against_a_server_that_gave_up_what_the_first_one_copied()
     {
         await _lab.StartAsync("", "pg01", "pg02", "pg03");
-        await _lab["pg03"].DetachFromUpstreamAsync(TimeSpan.FromSeconds(5), Token);
+        await _lab["pg03"].DetachFromUpstreamAsync(Token);
         await _lab.DivergeAsync();
         await _lab["pg01"].KillAsync(Token);
         var broken = _lab.Reopen("pg01", options => options with { BinDirectory = WithScript("pg_rewind", "REAL \"$@\"; exit 1") });

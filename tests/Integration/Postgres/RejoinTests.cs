@@ -40,7 +40,9 @@ public sealed class RejoinTests : IAsyncDisposable
         Assert.True(plan.DiscardedBytes > 1000, plan.ToString());
 
         var began = Stopwatch.GetTimestamp();
-        var result = await _lab["pg01"].RewindAsync(_lab.Address("pg02"), keepCopy: true, Token);
+        var progress = new List<CopyProgress>();
+        var result = await _lab["pg01"].RewindAsync(_lab.Address("pg02"), keepCopy: true, Token, progress.Add);
+        AssertComplete(progress);
         StreamingLab.Write(string.Create(CultureInfo.InvariantCulture, $"rewound in {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms"));
         Assert.Equal(ownFiles, StreamingLab.OwnFiles(data));
         await _lab["pg01"].StartAsync(Token);
@@ -141,7 +143,9 @@ public sealed class RejoinTests : IAsyncDisposable
         Assert.Contains("wal_log_hints", refused.Message, StringComparison.Ordinal);
 
         var began = Stopwatch.GetTimestamp();
-        var result = await _lab["pg01"].CloneAsync(_lab.Address("pg02"), keepOld, null, Token);
+        var progress = new List<CopyProgress>();
+        var result = await _lab["pg01"].CloneAsync(_lab.Address("pg02"), keepOld, null, Token, progress.Add);
+        AssertComplete(progress);
         StreamingLab.Write(string.Create(CultureInfo.InvariantCulture, $"cloned and streaming after {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms"));
         await _lab.CatchesUpAsync("pg01", "pg02", Content);
         Assert.Equal(ownFiles, StreamingLab.OwnFiles(data));
@@ -210,5 +214,12 @@ public sealed class RejoinTests : IAsyncDisposable
         Assert.Equal(
             Reason.PostgresUnavailable,
             (await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg02"].CloneAsync(_lab.Address("pg01"), false, null, Token))).Reason);
+    }
+
+    private static void AssertComplete(List<CopyProgress> progress)
+    {
+        Assert.NotEmpty(progress);
+        Assert.Equal(progress[^1].BytesTotal, progress[^1].BytesDone);
+        Assert.InRange(progress[^1].BytesDone, 1 << 20, 1 << 30);
     }
 }

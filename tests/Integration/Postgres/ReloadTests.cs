@@ -38,7 +38,7 @@ public sealed class ReloadTests : IAsyncDisposable
         await _lab.StartAsync("", "pg01", "pg02");
         var (_, _, place) = await BreakAsync("pg02", "postgresql.auto.conf", "work_memm = '8MB'");
 
-        await FailsAsync(place, () => _lab["pg02"].DetachFromUpstreamAsync(TimeSpan.Zero, Token));
+        await FailsAsync(place, () => _lab["pg02"].DetachFromUpstreamAsync(Token));
         Assert.Equal(NodeState.Running, (await _lab["pg02"].ProbeAsync(Token)).State);
     }
 
@@ -56,7 +56,7 @@ public sealed class ReloadTests : IAsyncDisposable
         var before = await _lab.QueryAsync("pg02", Settings);
         var (file, correct, _) = await BreakAsync("pg02", "postgresql.conf", typo);
 
-        await _lab["pg02"].DetachFromUpstreamAsync(TimeSpan.Zero, Token);
+        await _lab["pg02"].DetachFromUpstreamAsync(Token);
         Assert.Equal(before, await _lab.QueryAsync("pg02", Settings));
         Assert.Equal("", await _lab.QueryAsync("pg02", "SHOW primary_conninfo"));
         Assert.Equal(2, await _lab["pg02"].PromoteAsync(Token));

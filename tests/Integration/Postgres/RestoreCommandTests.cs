@@ -33,7 +33,7 @@ public sealed class RestoreCommandTests : IAsyncDisposable
         {
             await Poll.UntilAsync("it asks the archive", async () =>
                 await _lab.QueryAsync(name, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'RestoreCommand'") == "1");
-            await _lab[name].DetachFromUpstreamAsync(TimeSpan.Zero, Token).WaitAsync(Poll.Budget, Token);
+            await _lab[name].DetachFromUpstreamAsync(Token).WaitAsync(Poll.Budget, Token);
         }
 
         Assert.Equal(2, await _lab["pg02"].PromoteAsync(Token).WaitAsync(Poll.Budget, Token));

@@ -77,7 +77,7 @@ internal sealed class StreamingLab : IAsyncDisposable
         await QueryAsync("pg01", "CREATE TABLE only_here AS SELECT generate_series(1, 1000) AS id");
         var level = Lsn.Parse((await QueryAsync("pg01", "SELECT pg_current_wal_flush_lsn()::text"))!);
         await ProbeUntilAsync("pg02", s => s.ReplayLsn >= level);
-        var standby = await this["pg02"].DetachFromUpstreamAsync(TimeSpan.FromSeconds(5), Token);
+        var standby = await this["pg02"].DetachFromUpstreamAsync(Token);
         await QueryAsync("pg01", "DELETE FROM t WHERE id % 3 = 0");
         await QueryAsync("pg01", "INSERT INTO t SELECT generate_series(100001, 120000)");
         await QueryAsync("pg01", "DROP TABLE only_here");

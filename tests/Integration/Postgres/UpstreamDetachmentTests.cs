@@ -9,8 +9,6 @@ namespace PgCluster.Tests.Integration.Postgres;
 
 public sealed class UpstreamDetachmentTests : IAsyncDisposable
 {
-    private static readonly TimeSpan ReplayBudget = TimeSpan.FromSeconds(5);
-
     private readonly StreamingLab _lab = new();
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -33,12 +31,12 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
             await _lab.ProbeUntilAsync("pg02", s => s.Lsn >= flushed);
 
             var began = Stopwatch.GetTimestamp();
-            var standby = await _lab["pg02"].DetachFromUpstreamAsync(ReplayBudget, Token);
+            var standby = await _lab["pg02"].DetachFromUpstreamAsync(Token);
             var seal = Stopwatch.GetElapsedTime(began).TotalMilliseconds;
-            Assert.Equal((1, standby.ReceivedLsn), (standby.Timeline, standby.ReplayedLsn));
+            Assert.Equal(1, standby.Timeline);
             Assert.True(standby.ReceivedLsn >= flushed, $"{standby} is before {flushed}");
             Assert.Equal("0", await _lab.QueryAsync("pg02", "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'walreceiver'"));
-            Assert.Equal(standby, await _lab["pg02"].DetachFromUpstreamAsync(ReplayBudget, Token));
+            Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].DetachFromUpstreamAsync(Token)).ReceivedLsn);
 
             began = Stopwatch.GetTimestamp();
             await _lab["pg02"].FollowAsync(_lab.Address("pg01"), Token);
@@ -46,7 +44,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
             times.Add((seal, Stopwatch.GetElapsedTime(began).TotalMilliseconds));
         }
 
-        var last = await _lab["pg02"].DetachFromUpstreamAsync(ReplayBudget, Token);
+        var last = await _lab["pg02"].DetachFromUpstreamAsync(Token);
         var promoting = Stopwatch.GetTimestamp();
         Assert.Equal(2, await _lab["pg02"].PromoteAsync(Token));
         var promoted = Stopwatch.GetElapsedTime(promoting).TotalMilliseconds;
@@ -74,7 +72,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
             var writers = Enumerable.Range(0, acknowledged.Length).Select(writer => WriteAsync(writer, acknowledged, stop.Token)).ToList();
             await Fixtures.Poll.UntilAsync("every writer writes", () => acknowledged.All(count => count > 20));
 
-            var standby = await _lab["pg02"].DetachFromUpstreamAsync(ReplayBudget, Token);
+            var standby = await _lab["pg02"].DetachFromUpstreamAsync(Token);
             var after = acknowledged.ToArray();
             await Fixtures.Poll.UntilAsync("every writer waits for the standby", async () =>
                 await _lab.QueryAsync("pg01", "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'") == "4");
@@ -83,11 +81,11 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
             for (var writer = 0; writer < after.Length; writer++)
             {
                 Assert.True(acknowledged[writer] <= after[writer] + 1, $"writer {writer} went on from {after[writer]} to {acknowledged[writer]}");
-                Assert.True(acknowledged[writer] <= int.Parse(
+                await Fixtures.Poll.UntilAsync($"the commits of writer {writer} are replayed", async () => acknowledged[writer] <= int.Parse(
                     (await _lab.QueryAsync("pg02", $"SELECT count(*) FROM t WHERE writer = {writer}"))!, CultureInfo.InvariantCulture));
             }
 
-            Assert.Equal(standby, await _lab["pg02"].DetachFromUpstreamAsync(ReplayBudget, Token));
+            Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].DetachFromUpstreamAsync(Token)).ReceivedLsn);
             await stop.CancelAsync();
             await _lab["pg02"].FollowAsync(_lab.Address("pg01"), Token);
             await _lab.StreamsAsync("pg02");
@@ -117,21 +115,16 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         }
 
         var began = Stopwatch.GetTimestamp();
-        var standby = await _lab["pg02"].DetachFromUpstreamAsync(TimeSpan.Zero, Token);
+        var standby = await _lab["pg02"].DetachFromUpstreamAsync(Token);
         StreamingLab.Write(string.Create(CultureInfo.InvariantCulture, $"{how}: {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms, {standby}"));
         Assert.True(Stopwatch.GetElapsedTime(began) < TimeSpan.FromSeconds(5));
         await _lab.QueryAsync("pg01", "INSERT INTO t VALUES (-1)");
         if (how != "busy")
         {
             Assert.True(standby.ReceivedLsn >= flushed && standby.ReplayedLsn < flushed, $"{standby}, primary {flushed}");
-            Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].DetachFromUpstreamAsync(TimeSpan.Zero, Token)).ReceivedLsn);
-        }
-        else
-        {
-            var again = await _lab["pg02"].DetachFromUpstreamAsync(TimeSpan.FromSeconds(30), Token);
-            Assert.Equal(standby.ReceivedLsn, again.ReceivedLsn);
         }
 
+        Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].DetachFromUpstreamAsync(Token)).ReceivedLsn);
         Assert.Equal("0", await _lab.QueryAsync("pg02", "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'walreceiver'"));
     }
 
@@ -151,7 +144,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         var status = await _lab["pg02"].ProbeAsync(Token);
         Assert.Equal("", await _lab.QueryAsync("pg02", "SELECT pg_last_wal_receive_lsn()::text"));
         Assert.True(status.State == NodeState.NotStreaming && status.Lsn >= flushed && status.ReplayLsn < flushed, $"{status}, primary {flushed}");
-        var standby = await _lab["pg02"].DetachFromUpstreamAsync(TimeSpan.Zero, Token);
+        var standby = await _lab["pg02"].DetachFromUpstreamAsync(Token);
         Assert.Equal((status.Lsn, true), (standby.ReceivedLsn, standby.ReplayedLsn < flushed));
         Assert.Equal(status.Lsn, (await _lab["pg02"].ProbeAsync(Token)).Lsn);
 
@@ -186,7 +179,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
 
         await Fixtures.Poll.UntilAsync("replay waits for the reader", async () => await _lab.QueryAsync(
             "pg02", "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'startup' AND (wait_event_type = 'Lock' OR wait_event LIKE 'RecoveryConflict%')") == "1");
-        await _lab["pg02"].DetachFromUpstreamAsync(TimeSpan.Zero, Token);
+        await _lab["pg02"].DetachFromUpstreamAsync(Token);
 
         Assert.Equal(2, await _lab["pg02"].PromoteAsync(Token).WaitAsync(TimeSpan.FromSeconds(30), Token));
         await using var again = new NpgsqlCommand("SELECT count(*) FROM other", other);
@@ -209,7 +202,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         await _lab.QueryAsync("pg01", "DROP TABLE flushed");
         await Fixtures.Poll.UntilAsync("replay waits for the pin", async () => await _lab.QueryAsync(
             "pg02", "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event_type LIKE 'Buffer%'") == "1");
-        await _lab["pg02"].DetachFromUpstreamAsync(TimeSpan.Zero, Token);
+        await _lab["pg02"].DetachFromUpstreamAsync(Token);
 
         Assert.Equal(2, await _lab["pg02"].PromoteAsync(Token).WaitAsync(Fixtures.Poll.Budget, Token));
     }
@@ -233,15 +226,15 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         await lab["pg02"].AdvanceSlotsAsync((await lab["pg01"].ProbeAsync(Token)).Slots, Token);
         for (var i = 0; i < 3; i++)
         {
-            var standby = await lab["pg02"].DetachFromUpstreamAsync(ReplayBudget, Token);
-            Assert.Equal((1, standby.ReceivedLsn), (standby.Timeline, standby.ReplayedLsn));
+            var standby = await lab["pg02"].DetachFromUpstreamAsync(Token);
+            Assert.Equal(1, standby.Timeline);
             await lab.QueryAsync("pg01", $"INSERT INTO t VALUES ({i})");
-            Assert.Equal(standby, await lab["pg02"].DetachFromUpstreamAsync(ReplayBudget, Token));
+            Assert.Equal(standby.ReceivedLsn, (await lab["pg02"].DetachFromUpstreamAsync(Token)).ReceivedLsn);
             await lab["pg02"].FollowAsync(lab.Address("pg01"), Token);
             await lab.CatchesUpAsync("pg02", "pg01", StreamingLab.Content);
         }
 
-        await lab["pg02"].DetachFromUpstreamAsync(ReplayBudget, Token);
+        await lab["pg02"].DetachFromUpstreamAsync(Token);
         Assert.Equal(2, await lab["pg02"].PromoteAsync(Token));
         await lab["pg01"].KillAsync(Token);
     }
@@ -256,12 +249,12 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         await _lab["pg02"].FollowAsync(_lab.Address("pg01"), Token);
         await _lab.StreamsAsync("pg02");
         await _lab["pg01"].KillAsync(Token);
-        var standby = await _lab["pg02"].DetachFromUpstreamAsync(ReplayBudget, Token);
+        var standby = await _lab["pg02"].DetachFromUpstreamAsync(Token);
         Assert.Contains("primary_conninfo = ''", await File.ReadAllTextAsync(autoConf, Token), StringComparison.Ordinal);
 
         await _lab["pg01"].StartAsync(Token);
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT 1 AS id");
-        Assert.Equal(standby, await _lab["pg02"].DetachFromUpstreamAsync(ReplayBudget, Token));
+        Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].DetachFromUpstreamAsync(Token)).ReceivedLsn);
         await _lab["pg02"].FollowAsync(_lab.Address("pg01"), Token);
         await _lab.CatchesUpAsync("pg02", "pg01", "SELECT count(*) FROM t");
         Assert.Contains("keepalives_idle=7", await _lab.QueryAsync("pg02", "SHOW primary_conninfo"), StringComparison.Ordinal);
@@ -273,7 +266,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
     public async Task A_standby_without_its_primary_is_on_the_timeline_that_it_received_last()
     {
         await _lab.StartAsync("", "pg01", "pg02", "pg03");
-        await _lab["pg02"].DetachFromUpstreamAsync(ReplayBudget, Token);
+        await _lab["pg02"].DetachFromUpstreamAsync(Token);
         var timeline = await _lab["pg02"].PromoteAsync(Token);
         await _lab["pg03"].FollowAsync(_lab.Address("pg02"), Token);
         await _lab.QueryAsync("pg02", "CREATE TABLE t AS SELECT 1 AS id");
@@ -283,7 +276,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
 
         // Elections compare it, and the control file says the old one until a restart point or the background writer.
         Assert.Equal(timeline, (await _lab.ProbeUntilAsync("pg03", s => s.State == NodeState.NotStreaming)).Timeline);
-        Assert.Equal(timeline, (await _lab["pg03"].DetachFromUpstreamAsync(ReplayBudget, Token)).Timeline);
+        Assert.Equal(timeline, (await _lab["pg03"].DetachFromUpstreamAsync(Token)).Timeline);
     }
 
     [Fact]
@@ -292,7 +285,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         await _lab.StartAsync("", "pg01");
         var autoConf = Path.Combine(_lab.Options("pg01").DataDirectory, PostgresAutoConfName);
         var before = await File.ReadAllTextAsync(autoConf, Token);
-        var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].DetachFromUpstreamAsync(ReplayBudget, Token));
+        var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].DetachFromUpstreamAsync(Token));
         Assert.Equal(Reason.PostgresUnavailable, refused.Reason);
         Assert.Equal(before, await File.ReadAllTextAsync(autoConf, Token));
         Assert.False(File.Exists(Path.Combine(_lab.Options("pg01").DataDirectory, LocalPostgresServer.DetachedConnectionFile)));
