@@ -40,6 +40,7 @@ static class TestAreas
         ["src/PgCluster.Engine/Hosts/"] = ["Hosts", "Install"],
         ["src/PgCluster.Engine/Leadership/"] = ["Leadership", "Failover"],
         ["src/PgCluster.Engine/Maintenance/"] = ["Maintenance", "Failover"],
+        ["src/PgCluster.Engine/Native/"] = ["Failover", "Health", "Maintenance"],
         ["src/PgCluster.Engine/Nodes/"] = ["Nodes", "Failover"],
         ["src/PgCluster.Engine/Pooling/"] = ["Pooling", "PgBouncer"],
         ["src/PgCluster.Engine/Rejoin/"] = ["Rejoin", "Postgres"],

@@ -10,7 +10,6 @@ using PgCluster.Engine.Health;
 using PgCluster.Engine.Maintenance;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Readiness;
 using PgCluster.Engine.State;
 using PgCluster.Engine.Synchronous;
@@ -46,6 +45,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     }
 
     public string Name => _file.Name;
+
+    public ClusterManager Manager => _file.Manager;
 
     /// <summary>The file it was opened from; null when none.</summary>
     public string? ConfigFile { get; }
@@ -225,7 +226,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <param name="actor">user@host of who asks.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, or why the store does not do it.</exception>
     public async Task<NodeSuspension?> ResumeNodeAsync(string node, string actor, CancellationToken cancellationToken) =>
-        await NodeSuspensions.ResumeAsync((await _sites.NowAsync(cancellationToken)).Scope, Named(node), actor, cancellationToken);
+        await NodeSuspensions.ResumeAsync(
+            _store, (await _sites.NowAsync(cancellationToken)).Config, Named(node), actor, _time, cancellationToken);
 
     /// <summary>The suspension that holds and that another one, or its end, would take the place of; null when none does.</summary>
     /// <param name="actor">user@host of who asks.</param>
@@ -249,12 +251,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     public async Task<ClusterSuspension> SuspendAsync(TimeSpan length, string why, string owner, bool force, CancellationToken cancellationToken)
     {
         var suspension = await Suspension.BeginAsync(_store, _file, owner, why, length, force, _time, cancellationToken);
-        await UntilMaintenanceAsync(true, cancellationToken);
-        if (_file.Manager == ClusterManager.Native)
-        {
-            await GuardWait.UntilOffAsync(_store, _file, suspension, _time, cancellationToken);
-        }
-
+        var site = await _sites.NowAsync(cancellationToken);
+        await site.Scope.Manager.UntilSuspendedAsync(site.Scope, suspension, cancellationToken);
         return suspension;
     }
 
@@ -264,21 +262,16 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: it is somebody else's, and this is not forced.</exception>
     public async Task<ClusterSuspension?> ResumeAsync(string actor, bool force, CancellationToken cancellationToken)
     {
-        // Maintenance that somebody else began is theirs to end.
-        var ours = await _store.GetAsync(PendingCleanup.KeyOf(CleanupKind.Maintenance, ""), cancellationToken) is not null;
-        var ended = await Suspension.EndAsync(_store, _file, actor, force, _time, cancellationToken);
-        if (ended is not null && ours)
-        {
-            await UntilMaintenanceAsync(false, cancellationToken);
-        }
-
-        return ended;
+        var site = await _sites.NowAsync(cancellationToken);
+        return await site.Scope.Manager.ResumeAsync(
+            site.Scope, () => Suspension.EndAsync(_store, _file, actor, force, _time, cancellationToken), cancellationToken);
     }
 
     /// <summary>Who would lead next if the leader were lost now: asks every agent and changes nothing.</summary>
     public async Task<ElectionOutlook> RehearseElectionAsync(CancellationToken cancellationToken)
     {
-        var site = await OwnSiteAsync("an election", cancellationToken);
+        Require(ManagerCapability.Elections, "an election");
+        var site = await _sites.NowAsync(cancellationToken);
         var ballot = await ElectionBallot.ReadAsync(_store, _file, cancellationToken);
         var verdict = await ballot.VoteAsync(
             site.Config,
@@ -293,16 +286,6 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
             Evidence = verdict.Evidence,
             Candidates = verdict.Candidates,
         };
-    }
-
-    /// <summary>Where Pacemaker is the manager the agents tell it, and whoever suspends wants it to have heard.</summary>
-    private async Task UntilMaintenanceAsync(bool on, CancellationToken cancellationToken)
-    {
-        if (_file.Manager == ClusterManager.Pacemaker)
-        {
-            var site = await _sites.NowAsync(cancellationToken);
-            await PacemakerWait.UntilAsync(site.Observer, _file.Pacemaker, _time, p => p.InMaintenance == on, on ? "maintenance mode" : "the end of maintenance mode", cancellationToken);
-        }
     }
 
     /// <summary>Adds the report of an operation that was not run by this connection itself to the history, as far as the store can be reached.</summary>
@@ -345,7 +328,8 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     /// </exception>
     public async Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken)
     {
-        var site = await OwnSiteAsync("who has which role", cancellationToken);
+        Require(ManagerCapability.ReplicationControl, "a role adjustment");
+        var site = await _sites.NowAsync(cancellationToken);
         var leader = await _store.GetLeaderAsync(cancellationToken)
             ?? throw new PgClusterException(Reason.NoPrimary, "nobody leads, and without a leader there is nobody whose standbys could be chosen");
         return await site.Peers.Node(leader.Node).AdjustRolesAsync(request, cancellationToken);
@@ -380,7 +364,7 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
             var viewing = site.Observer.ObserveAsync(token);
             var agreeing = condition == NodeCondition.Ready ? ReadConsensusAsync(site, token) : Task.FromResult<ConsensusView?>(null);
             await Task.WhenAll(viewing, agreeing);
-            return new ReadinessSnapshot(site.Config.Manager, await viewing, await agreeing);
+            return new ReadinessSnapshot(await viewing, await agreeing);
         }
     }
 
@@ -394,10 +378,13 @@ internal sealed partial class ClusterConnection : IAsyncDisposable
     private ClusterNode[] Shown(IEnumerable<NodeObservation> nodes, ClusterSite site) =>
         [.. nodes.Select(n => n.Node with { Overrides = NodeSettings.Overrides(_file, site.Config, n.Name) })];
 
-    /// <summary>The site, for what the agents do only where they hold the cluster together themselves.</summary>
-    /// <param name="what">What that is, in words.</param>
-    /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>: Pacemaker does.</exception>
-    private async Task<ClusterSite> OwnSiteAsync(string what, CancellationToken cancellationToken) => _file.Manager == ClusterManager.Pacemaker
-        ? throw new PgClusterException(Reason.NotSupportedHere, $"Pacemaker holds {_file.Name} together (cluster.manager), and {what} is its business: use its own tools for that") { Target = _file.Name }
-        : await _sites.NowAsync(cancellationToken);
+    /// <summary>Refuses a request that needs a capability which the cluster's manager lacks.</summary>
+    /// <param name="what">The request, as a noun phrase.</param>
+    private void Require(ManagerCapability capability, string what)
+    {
+        if (!Manager.Has(capability))
+        {
+            throw Manager.Unsupported(what, Name);
+        }
+    }
 }

@@ -16,8 +16,8 @@ internal sealed class ClusterSite : IAsyncDisposable
     {
         Config = config;
         Peers = new GrpcClusterPeers(config, time);
-        Observer = new ClusterObserver(store, Peers, config, time);
-        Scope = new ClusterScope(store, Peers, config, time);
+        Scope = new ClusterScope(store, Peers, config, time, ClusterManagers.For(config.Manager, Peers));
+        Observer = new ClusterObserver(Scope);
         Daemons = new DaemonControl(Peers, new DaemonObserver(Peers, config, time), time);
 
         // The budget of asking an agent and not that of the observers: a process that has only just begun is slow at its first call, and would call everybody dead.

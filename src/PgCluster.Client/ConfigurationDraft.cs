@@ -66,7 +66,7 @@ internal sealed record ConfigurationDraft
         var config = loaded.Config;
 
         // The option's default is manual, which existing files rely on. A new cluster gets quorum commit where it can have it.
-        if (loaded.Origins["synchronous.mode"].Source == ConfigSource.Default && config.Manager == ClusterManager.Native
+        if (loaded.Origins["synchronous.mode"].Source == ConfigSource.Default && config.Manager.Has(ManagerCapability.ReplicationControl)
             && Math.Min(nodes.Length, config.Roles.Voters) > config.Synchronous.Standbys)
         {
             config = config with { Synchronous = config.Synchronous with { Mode = SynchronousMode.Availability } };

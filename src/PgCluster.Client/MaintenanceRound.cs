@@ -1,3 +1,4 @@
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Readiness;
 
 namespace PgCluster.Client;
@@ -123,7 +124,6 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
         var isOut = false;
         try
         {
-            var byPacemaker = (await cluster.GetClusterAsync(cancellationToken)).Manager == "pacemaker";
             var agent = WaitsForRestart
                 ? await AgentOfAsync(name, cancellationToken) ?? throw new PgClusterException(Reason.AgentUnreachable, "its agent does not say when it started")
                 : default;
@@ -147,8 +147,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
                     cancellationToken);
             }
 
-            // Pacemaker only starts the server of a node that is in service.
-            if (!byPacemaker)
+            if (!cluster.Manager.Has(ManagerCapability.StopsSuspendedNodes))
             {
                 await WaitAsync(NodeCondition.InRole);
             }

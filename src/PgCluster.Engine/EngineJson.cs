@@ -35,7 +35,6 @@ namespace PgCluster.Engine;
 [JsonSerializable(typeof(Store.LockHolder))]
 [JsonSerializable(typeof(Store.LockRecord))]
 [JsonSerializable(typeof(string))]
-[JsonSerializable(typeof(Pacemaker.PendingCleanup))]
 [JsonSerializable(typeof(Roles.RoleRecord))]
 [JsonSerializable(typeof(RolePlan))]
 [JsonSerializable(typeof(ClusterDaemon))]

@@ -41,6 +41,9 @@ public sealed record OperationPlan
 
     /// <summary>The nodes as the plan of a failover found them.</summary>
     internal IReadOnlyList<ClusterNode>? Nodes { get; init; }
+
+    /// <summary>What an external cluster manager says that it would do; null when none was asked.</summary>
+    internal string? Forecast { get; init; }
 }
 
 /// <summary>One step of a plan.</summary>

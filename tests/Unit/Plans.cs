@@ -7,6 +7,7 @@ using PgCluster.Engine.Operations;
 using PgCluster.Engine.Rejoin;
 using PgCluster.Engine.Restart;
 using PgCluster.Engine.Topology;
+using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit;
 
@@ -45,7 +46,7 @@ static class Plans
         new RemoveNodeOperation(Offline(facts.Config), facts.File, request).Decide(facts);
 
     static ClusterScope Offline(ClusterView view, FailoverConfig options) =>
-        Offline(new ClusterConfig { Name = view.Cluster, Manager = view.Manager, Failover = options });
+        Offline(new ClusterConfig { Name = view.Cluster, Manager = view.Manager.Kind, Failover = options });
 
-    static ClusterScope Offline(ClusterConfig config) => new(null!, null!, config, TimeProvider.System);
+    static ClusterScope Offline(ClusterConfig config) => Scopes.Of(null!, null!, config);
 }

@@ -5,7 +5,6 @@ using PgCluster.Adapters.Grpc;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Daemons;
 using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Topology;
 using PgCluster.Protos.Pgcm;
@@ -20,8 +19,6 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
     private readonly ConcurrentDictionary<string, Lazy<Peer>> _peers = new(StringComparer.Ordinal);
 
     public INodeAgent Node(string name) => new GrpcNodeAgent(name, new NodeAgent.NodeAgentClient(Agent(name)));
-
-    public IPacemakerAgent Pacemaker(string name) => new GrpcPacemakerAgent(new PacemakerAgent.PacemakerAgentClient(Agent(name)));
 
     public IPoolerAgent Pooler(string name, string keeper)
     {
@@ -75,7 +72,8 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
     internal GrpcDiagnostics DiagnosticsAt(HostPort address, string who, TimeSpan budget) =>
         new(who, new Diagnostics.DiagnosticsClient(At(address.ToString()).Ours(who, Reason.AgentUnreachable)), budget, time);
 
-    private CallInvoker Agent(string name)
+    /// <summary>The connection to the agent of a node, for any of its services.</summary>
+    public CallInvoker Agent(string name)
     {
         var node = config.Nodes.FirstOrDefault(n => n.Name == name) ?? throw new PgClusterException(
             Reason.NodeNotFound, $"no node is named {name}; there are {string.Join(", ", config.Nodes.Select(n => n.Name))}") { Target = name };
@@ -84,7 +82,7 @@ internal sealed class GrpcClusterPeers(ClusterConfig config, TimeProvider time) 
 
     private Peer At(string address) => _peers.GetOrAdd(address, a => new Lazy<Peer>(() => new Peer(
         a,
-        config.Manager == ClusterManager.Pacemaker ? config.Nodes.FirstOrDefault(n => n.Agent.ToString() == a)?.Pgcm : null,
+        config.Manager.Has(ManagerCapability.PgcmAgents) ? config.Nodes.FirstOrDefault(n => n.Agent.ToString() == a)?.Pgcm : null,
         new GrpcConnectionOptions { ConnectTimeout = config.Failover.HealthCheckTimeout, Tls = _tls },
         time))).Value;
 }

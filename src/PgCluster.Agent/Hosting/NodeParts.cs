@@ -69,6 +69,10 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         KeptPoolers.GoOnFrom(Poolers, state);
     }
 
+    /// <summary>Hands what is kept here to a successor that has asked for it. True when the successor has it.</summary>
+    public async Task<bool> GiveIfAskedAsync(DaemonHandoff handoff, HandoffAttempt attempt, CancellationToken cancellationToken) =>
+        attempt.Asked.IsCancellationRequested && await handoff.GiveAsync(attempt, Poolers, Memory, cancellationToken);
+
     /// <summary>The node was removed: the server is stopped where that was asked for, and then left alone. One that this agent has not seen as a member is not touched.</summary>
     public async Task LeaveAsync(bool stopServer)
     {
@@ -132,6 +136,6 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         Proof = ServerProof.Of(config.Postgres),
         ConnectTimeout = config.Postgres.ConnectTimeout,
         KeepWalLimit = config.Rejoin.KeepWalLimit,
-        UpstreamElsewhere = config.Manager == ClusterManager.Pacemaker,
+        UpstreamElsewhere = !config.Manager.Has(ManagerCapability.ReplicationControl),
     };
 }

@@ -1,3 +1,4 @@
+using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Peers;
 using PgCluster.Agent.Daemons;
@@ -7,14 +8,13 @@ using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Store;
 using PgCluster.Protos.Pgcm;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Hosting;
 
-/// <summary>What runs around a node's agent under either manager: its listeners, its health checks and its poolers.</summary>
+/// <summary>What runs around a node's agent under every manager: its listeners, its health checks and its poolers.</summary>
 internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClusterStore store, NodeParts parts, DaemonHandoff handoff, TimeProvider time, ILoggerFactory logs) : IAsyncDisposable
 {
     private readonly DaemonServer _server = DaemonServer.Create(self.Agent, self.Http, config, handoff, time);
@@ -33,7 +33,7 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
     private DaemonServer[] Listeners => _pgcm is null ? [_server] : [_server, _pgcm];
 
     /// <summary>Starts the listeners; they take no calls before <see cref="RunAsync"/>.</summary>
-    public Task ListenAsync(AgentLoop node, IPgcmMigration migration, LoadedConfig loaded)
+    public Task ListenAsync(AgentLoop node, IPgcmMigration migration, LoadedConfig loaded, params ServerServiceDefinition[] ofManager)
     {
         var pgcm = new PgcmFailoverService(parts.Poolers, migration, time);
         var lag = new LagMeter(node, Health, self.Name, time);
@@ -49,8 +49,9 @@ internal sealed class NodeServices(NodeConfig self, ClusterConfig config, IClust
         _server.Serve(
         [
             DaemonKeeper.BindService(new DaemonKeeperService(handoff)),
-            NodeAgent.BindService(new NodeAgentService(node.Commands, new DataLossCheck(store, Peers, config, time, self.Name), lag)),
-            .. node.Commands is PacemakerCommands pacemaker ? new[] { PacemakerAgent.BindService(new PacemakerAgentService(pacemaker)) } : [],
+            NodeAgent.BindService(new NodeAgentService(
+                node.Commands, config.Manager, new DataLossCheck(store, Peers, config, time, self.Name), lag)),
+            .. ofManager,
             PoolerKeeper.BindService(new PoolerKeeperService(parts.Poolers)),
             Failover.BindService(pgcm),
             Diagnostics.BindService(new DiagnosticsService(config, self, time)),

@@ -3,7 +3,6 @@ using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Maintenance;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
 
 namespace PgCluster.Agent.Hosting;
 
@@ -21,10 +20,10 @@ internal sealed partial class StopHandover
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
 
-    public StopHandover(string node, ClusterConfig config, IClusterStore store, IClusterPeers peers, TimeProvider time, ILogger<StopHandover> logger)
+    public StopHandover(string node, ClusterScope cluster, ILogger<StopHandover> logger)
     {
-        (_node, _actor, _config, _store, _time, _logger) = (node, $"agent of {node}", config, store, time, logger);
-        _cluster = new ClusterScope(store, peers, config, time);
+        (_node, _actor, _config, _store, _time, _logger) = (node, $"agent of {node}", cluster.Config, cluster.Store, cluster.Time, logger);
+        _cluster = cluster;
     }
 
     /// <summary>Hands over, at most for a minute. What goes wrong is logged: an agent that is asked to stop stops.</summary>
@@ -108,7 +107,7 @@ internal sealed partial class StopHandover
                 var suspension = (await NodeSuspensions.ReadAsync(_store, cancellationToken)).GetValueOrDefault(_node);
                 if (suspension is { HandsOver: true } own && own.Owner == _actor)
                 {
-                    await NodeSuspensions.ResumeAsync(_cluster, _node, _actor, cancellationToken);
+                    await NodeSuspensions.ResumeAsync(_store, _config, _node, _actor, _time, cancellationToken);
                 }
 
                 return;

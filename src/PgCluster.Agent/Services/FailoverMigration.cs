@@ -11,7 +11,7 @@ internal sealed class FailoverMigration(ClusterScope cluster) : IPgcmMigration
 {
     public async Task<(string Node, string Address)> MigrateAsync(string actor, CancellationToken cancellationToken)
     {
-        var (store, _, config, _) = cluster;
+        var (store, config) = (cluster.Store, cluster.Config);
         try
         {
             var held = PgcmAccess.OwnLock(await store.GetLockAsync(new StoreKeys(config.Etcd.PrimaryKey).Lock, cancellationToken));

@@ -1,8 +1,10 @@
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using Grpc.Core;
 using PgCluster.Adapters.Peers;
 using PgCluster.Agent.Grpc;
 using PgCluster.Engine;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Roles;
@@ -11,7 +13,8 @@ using PgCluster.Protos.V1;
 namespace PgCluster.Agent.Services;
 
 /// <summary>The agent API of one node on the wire.</summary>
-internal sealed class NodeAgentService(AgentCommands node, DataLossCheck dataLoss, LagMeter? lag = null) : NodeAgent.NodeAgentBase
+internal sealed class NodeAgentService(AgentCommands node, ClusterManager manager, DataLossCheck dataLoss, LagMeter? lag = null)
+    : NodeAgent.NodeAgentBase
 {
     public override async Task<GetStatusResponse> GetStatus(GetStatusRequest request, ServerCallContext context)
     {
@@ -20,11 +23,11 @@ internal sealed class NodeAgentService(AgentCommands node, DataLossCheck dataLos
     }
 
     public override async Task<VoteResponse> Vote(VoteRequest request, ServerCallContext context) =>
-        new() { StatusJson = (await Native("asked for its vote").VoteAsync(context.CancellationToken)).ToJson() };
+        new() { StatusJson = (await Controlling().VoteAsync(context.CancellationToken)).ToJson() };
 
     public override async Task<VouchResponse> Vouch(VouchRequest request, ServerCallContext context)
     {
-        await Native("asked to vouch").VouchAsync(request.Leader, request.Term, request.StoreIsFull, context.CancellationToken);
+        await Controlling().VouchAsync(request.Leader, request.Term, request.StoreIsFull, context.CancellationToken);
         return new();
     }
 
@@ -62,14 +65,14 @@ internal sealed class NodeAgentService(AgentCommands node, DataLossCheck dataLos
 
     public override async Task<StopPrimaryResponse> StopPrimary(StopPrimaryRequest request, ServerCallContext context)
     {
-        var shutdown = await Native("stopped").StopPrimaryAsync(
+        var shutdown = await Controlling().StopPrimaryAsync(
             PeerMessages.FromWire(request.Operation), request.Target, TimeSpan.FromMilliseconds(request.ExpiryMs), context.CancellationToken);
         return new() { Clean = shutdown.Clean, CheckpointLsn = shutdown.CheckpointLsn.Value, Timeline = shutdown.Timeline };
     }
 
     public override async Task<RestartPrimaryResponse> RestartPrimary(RestartPrimaryRequest request, ServerCallContext context)
     {
-        await Native("started").RestartPrimaryAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken);
+        await Controlling().RestartPrimaryAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken);
         return new();
     }
 
@@ -82,12 +85,12 @@ internal sealed class NodeAgentService(AgentCommands node, DataLossCheck dataLos
     {
         var operation = PeerMessages.FromWire(request.Operation);
         await dataLoss.RefuseAsync(CallerAccess.NamesOf(context), operation, node, context.CancellationToken);
-        return PeerMessages.ToWire(await Native("promoted").PromoteAsync(operation, context.CancellationToken));
+        return PeerMessages.ToWire(await Controlling().PromoteAsync(operation, context.CancellationToken));
     }
 
     public override async Task<FollowResponse> Follow(FollowRequest request, ServerCallContext context)
     {
-        await Native("made a standby of another").FollowAsync(
+        await Controlling().FollowAsync(
             PeerMessages.FromWire(request.Operation),
             new UpstreamAddress(request.UpstreamName, request.UpstreamHost, request.UpstreamPort), context.CancellationToken);
         return new() { Streaming = true };
@@ -95,31 +98,31 @@ internal sealed class NodeAgentService(AgentCommands node, DataLossCheck dataLos
 
     public override async Task<SurveyResponse> Survey(SurveyRequest request, ServerCallContext context) => new()
     {
-        SurveyJson = (await Native("taken under management").SurveyAsync([.. request.Others.Select(PeerMessages.FromWire)], context.CancellationToken)).ToJson(),
+        SurveyJson = (await Controlling().SurveyAsync([.. request.Others.Select(PeerMessages.FromWire)], context.CancellationToken)).ToJson(),
     };
 
     public override async Task<AdoptResponse> Adopt(AdoptRequest request, ServerCallContext context)
     {
-        await Native("adopted").AdoptAsync(
+        await Controlling().AdoptAsync(
             PeerMessages.FromWire(request.Operation), request.SystemIdentifier, PeerMessages.FromWire(request.Upstream), context.CancellationToken);
         return new();
     }
 
     public override async Task<MakeServerResponse> MakeServer(MakeServerRequest request, ServerCallContext context) => new()
     {
-        SystemIdentifier = await Native("made").MakeServerAsync(
+        SystemIdentifier = await Controlling().MakeServerAsync(
             PeerMessages.FromWire(request.Operation), request.Locale, request.Encoding, context.CancellationToken),
     };
 
     public override async Task<BeginServerResponse> BeginServer(BeginServerRequest request, ServerCallContext context)
     {
-        await Native("begun").BeginServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken);
+        await Controlling().BeginServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken);
         return new();
     }
 
     public override async Task<DiscardServerResponse> DiscardServer(DiscardServerRequest request, ServerCallContext context) => new()
     {
-        Discarded = await Native("discarded").DiscardServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken),
+        Discarded = await Controlling().DiscardServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken),
     };
 
     public override async Task<InspectRejoinResponse> InspectRejoin(InspectRejoinRequest request, ServerCallContext context) =>
@@ -136,7 +139,7 @@ internal sealed class NodeAgentService(AgentCommands node, DataLossCheck dataLos
 
     public override async Task<RestartServerResponse> RestartServer(RestartServerRequest request, ServerCallContext context)
     {
-        await Native("restarted").RestartServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken);
+        await Controlling().RestartServerAsync(PeerMessages.FromWire(request.Operation), context.CancellationToken);
         return new();
     }
 
@@ -147,12 +150,12 @@ internal sealed class NodeAgentService(AgentCommands node, DataLossCheck dataLos
 
     public override async Task<AdjustRolesResponse> AdjustRoles(AdjustRolesRequest request, ServerCallContext context) => new()
     {
-        PlanJson = RolePlanJson.ToJson(await Native("given a role").AdjustRolesAsync(
+        PlanJson = RolePlanJson.ToJson(await Controlling().AdjustRolesAsync(
             new RoleAdjustmentRequest { MaxSteps = request.MaxSteps, PlanOnly = request.PlanOnly, Why = request.Why, Actor = request.Actor, Certificate = CallerAccess.NamesOf(context)?[0] },
             context.CancellationToken)),
     };
 
-    /// <summary>The agent that manages its server itself: nothing is done behind Pacemaker's back.</summary>
-    private NodeCommands Native(string what) => node as NodeCommands ?? throw new PgClusterException(
-        Reason.NotSupportedHere, $"Pacemaker holds this cluster together, so the server of {node.Name} is not {what} by its agent: use Pacemaker's own tools for that") { Target = node.Name };
+    /// <summary>The commands that only an agent which controls its server has.</summary>
+    private INodeAgent Controlling([CallerMemberName] string call = "") =>
+        node as INodeAgent ?? throw manager.Unsupported($"{call} on the agent of {node.Name}", node.Name);
 }

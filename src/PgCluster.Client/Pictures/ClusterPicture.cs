@@ -1,3 +1,4 @@
+using PgCluster.Engine.Configuration;
 using static System.FormattableString;
 
 namespace PgCluster.Client.Pictures;
@@ -5,7 +6,7 @@ namespace PgCluster.Client.Pictures;
 /// <summary>A cluster at one moment: a headline, what is wrong, the tree and who is next in line.</summary>
 internal sealed record ClusterPicture(ClusterSummary? Summary, IReadOnlyList<ClusterNode> Nodes, IReadOnlyList<PoolerInfo> Poolers, ElectionOutlook? Election)
 {
-    /// <summary>Leaves out what cannot be had: the picture is wanted most while etcd is away. Under Pacemaker there is never an election.</summary>
+    /// <summary>Leaves out what cannot be had: the picture is wanted most while etcd is away. Not every manager holds elections.</summary>
     public static async Task<ClusterPicture> TakeAsync(ClusterConnection cluster, CancellationToken cancellationToken)
     {
         var summary = ClusterConnection.OrNullAsync(cluster.GetClusterAsync(cancellationToken));
@@ -33,8 +34,10 @@ internal sealed record ClusterPicture(ClusterSummary? Summary, IReadOnlyList<Clu
         }
         else if (Summary is { Quorum: true })
         {
-            headline.Note(Summary.Manager == "pacemaker" ? "failover by Pacemaker" : Summary.Automatic ? "failover automatic" : "failover by hand")
-                .Note(Election?.Winner is { } next ? $"next {next}" : null);
+            var mode = Enum.TryParse<ClusterManager>(Summary.Manager, true, out var manager) && !manager.Has(ManagerCapability.Elections)
+                ? $"by {manager}"
+                : Summary.Automatic ? "automatic" : "by hand";
+            headline.Note($"failover {mode}").Note(Election?.Winner is { } next ? $"next {next}" : null);
         }
 
         if (Summary?.LockHolder is { } holder)

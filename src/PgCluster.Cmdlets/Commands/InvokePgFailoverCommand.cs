@@ -36,10 +36,9 @@ public sealed class InvokePgFailoverCommand : FailoverCmdlet
 
     private static string Describe(OperationPlan plan)
     {
-        var pacemaker = plan.Checks.FirstOrDefault(c => c is { Name: PreflightCheck.PacemakerWouldDo, Status: CheckStatus.Passed });
         var candidate = plan.Candidates.FirstOrDefault(c => c.Node == plan.To);
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"{(plan.Forced ? "FORCED: move the primary" : "Move the primary")} of cluster '{plan.Cluster}' from {plan.From ?? "nobody"} to {plan.To}{(candidate is { Reasons.Count: > 0 } ? $" ({string.Join("; ", candidate.Reasons)})" : "")}: {OperationPrompt.CountSteps(plan)}{(pacemaker is null ? "" : $"; Pacemaker would do: {pacemaker.Evidence}")}");
+            $"{(plan.Forced ? "FORCED: move the primary" : "Move the primary")} of cluster '{plan.Cluster}' from {plan.From ?? "nobody"} to {plan.To}{(candidate is { Reasons.Count: > 0 } ? $" ({string.Join("; ", candidate.Reasons)})" : "")}: {OperationPrompt.CountSteps(plan)}{(plan.Forecast is null ? "" : $"; {plan.Forecast}")}");
     }
 }

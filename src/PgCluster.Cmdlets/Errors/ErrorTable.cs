@@ -73,7 +73,7 @@ public static class ErrorTable
             "Look at the node's PostgreSQL log and at its State and Evidence in Get-PgClusterNode."),
         Reason.PacemakerUnavailable => new(
             "PacemakerUnavailable", ErrorCategory.ResourceUnavailable,
-            "Look at crm_mon -1 on the node the message names, and at Test-PgCluster: it says what stands in Pacemaker's way."),
+            "Run crm_mon -1 on the node that the message names, and Test-PgCluster."),
         Reason.PoolerNotFound => new(
             "PoolerNotFound", ErrorCategory.ObjectNotFound, "List the poolers with Get-PgPooler."),
         Reason.PoolerUnreachable => new(

@@ -56,6 +56,9 @@ internal sealed record ClusterConfig
     /// <summary>How Pacemaker is asked, where it is the manager.</summary>
     public PacemakerConfig Pacemaker { get; init; } = new();
 
+    /// <summary>True when the agents replace a lost primary automatically.</summary>
+    public bool HoldsElections => Manager.Has(ManagerCapability.Elections) && Failover.Mode == FailoverMode.Automatic && Nodes.Count > 1;
+
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, with the names that there are.</exception>
     public NodeConfig Node(string name) => Nodes.FirstOrDefault(n => n.Name == name) ?? throw new PgClusterException(
         Reason.NodeNotFound, $"no node is named {name}; there are {string.Join(", ", Nodes.Select(n => n.Name))}") { Target = name };

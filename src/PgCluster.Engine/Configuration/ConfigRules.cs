@@ -86,7 +86,7 @@ internal static class ConfigRules
 
     static IEnumerable<ConfigViolation> OneSlotEach(ClusterConfig config)
     {
-        if (!config.Rejoin.Slots || config.Manager != ClusterManager.Native)
+        if (!config.Rejoin.Slots || !config.Manager.Has(ManagerCapability.ReplicationControl))
         {
             yield break;
         }
@@ -150,7 +150,7 @@ internal static class ConfigRules
         }
 
         var mode = $"synchronous.mode ({TomlText.Quote(synchronous.Mode.ToString().ToLowerInvariant())})";
-        if (config.Manager != ClusterManager.Native)
+        if (!config.Manager.Has(ManagerCapability.ReplicationControl))
         {
             yield return new(
                 ["synchronous.mode", "cluster.manager"],

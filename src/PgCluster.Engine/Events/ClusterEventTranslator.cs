@@ -296,8 +296,8 @@ internal sealed class ClusterEventTranslator(ClusterConfig config)
         _primary = address;
         if (before != address)
         {
-            // Pacemaker's own failovers leave no entry in the history. A planned one holds the cluster's lock.
-            var isUnplanned = config.Manager == ClusterManager.Pacemaker && before is not null
+            // The failovers of an external manager leave no entry in the history. A planned one holds the cluster's lock.
+            var isUnplanned = !config.Manager.Has(ManagerCapability.Elections) && before is not null
                 && !_known.Keys.Any(key => key.StartsWith(new StoreKeys(_primaryKey).Lock, StringComparison.Ordinal));
             _out.Add(Event(ClusterEventKind.PrimaryPublished) with
             {

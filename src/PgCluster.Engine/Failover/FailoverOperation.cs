@@ -3,7 +3,6 @@ using System.Globalization;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.State;
 using PgCluster.Engine.Topology;
@@ -12,7 +11,7 @@ namespace PgCluster.Engine.Failover;
 
 /// <summary>
 /// What every failover does around the move itself: it looks once more, pauses the poolers and leads them to the new primary.
-/// <see cref="NativeFailover"/> and <see cref="PacemakerFailover"/> each have their list of steps.
+/// Each <see cref="IClusterManager"/> has a subclass with its list of steps.
 /// </summary>
 internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest request) : ClusterOperation(cluster, request.Why, request.Actor)
 {
@@ -29,7 +28,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     private long _pausedAt;
 
     /// <summary>The names in the caller's certificate; null without one.</summary>
-    private IReadOnlyList<string>? Certificate { get; init; }
+    private IReadOnlyList<string>? Certificate { get; set; }
 
     protected FailoverRequest Request => request;
 
@@ -51,10 +50,12 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 
     private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("the recheck comes first");
 
-    public static FailoverOperation For(ClusterScope cluster, FailoverRequest request, IReadOnlyList<string>? certificate = null) =>
-        cluster.Config.Manager == ClusterManager.Pacemaker
-            ? new PacemakerFailover(cluster, request)
-            : new NativeFailover(cluster, request) { Certificate = certificate };
+    public static FailoverOperation For(ClusterScope cluster, FailoverRequest request, IReadOnlyList<string>? certificate = null)
+    {
+        var failover = cluster.Manager.CreateFailover(cluster, request);
+        failover.Certificate = certificate;
+        return failover;
+    }
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
         Decide(await Observer.ObserveForFailoverAsync(request, cancellationToken));
@@ -63,7 +64,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     {
         _toLead = [.. FailoverChecks.PoolersInUse(view).Where(p => p.Pooler.State != PoolerState.Unreachable).Select(p => p.Name)];
         _toPause = [.. FailoverChecks.PoolersInUse(view).Where(p => p.IsToPause).Select(p => p.Name)];
-        var judged = DataLossCheck.Restrict(FailoverChecks.Assess(view, request, Options), Config, Certificate);
+        var judged = DataLossCheck.Restrict(Cluster.Manager.AssessFailover(view, request, Options), Config, Certificate);
         return MakePlan(judged, () => AddSteps(view, Plan.To!));
     }
 

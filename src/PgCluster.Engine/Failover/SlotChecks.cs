@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Rejoin;
 using PgCluster.Engine.Topology;
 
@@ -12,8 +13,7 @@ internal static class SlotChecks
     {
         yield return Slots(primary, next, request);
 
-        // Pacemaker's resource agent manages physical slots and synchronous_standby_names itself.
-        if (view.Manager != ClusterManager.Native || primary.Postgres is not { } server)
+        if (!view.Manager.Has(ManagerCapability.ReplicationControl) || primary.Postgres is not { } server)
         {
             yield break;
         }

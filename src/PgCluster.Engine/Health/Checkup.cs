@@ -5,7 +5,6 @@ using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Restart;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Synchronous;
@@ -40,7 +39,8 @@ internal static class Checkup
         DataLossBound.Check(facts.View, facts.Config),
         .. Agreement(facts),
         .. Clocks(facts),
-        .. Automation(facts),
+        .. Suspensions(facts),
+        .. facts.View.Manager.Check(facts),
         .. AccessCheckup.Run(facts.Config, facts.OpenFiles),
         .. Servers(facts),
         .. InspectionChecks.Run(facts.View),
@@ -123,7 +123,8 @@ internal static class Checkup
         {
             [var only] => new("OnePrimary", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"{only} runs as the primary on timeline {view.Primary!.Node.Timeline}")),
             [] => new("OnePrimary", CheckStatus.Failed, view.NoPrimaryEvidence,
-                $"see {(view.Manager == ClusterManager.Pacemaker ? "crm_mon -1 -A -f for what keeps Pacemaker from it" : "Invoke-PgElection -WhatIf for who could")}, and Get-PgClusterHistory for what happened", Reason.NoPrimary),
+                $"run {view.Manager.PromotionDiagnosis} to see why no node is promoted, and Get-PgClusterHistory for what happened",
+                Reason.NoPrimary),
             _ => new("OnePrimary", CheckStatus.Failed, $"{string.Join(" and ", running)} run as primaries", "stop the one that does not lead", Reason.SplitBrain),
         };
         if (!view.Store.HasQuorum)
@@ -136,7 +137,7 @@ internal static class Checkup
             ? new("PublishedPrimary", CheckStatus.Passed, $"etcd names {published}, {view.PublishedPrimary!.Value}")
             : new("PublishedPrimary", CheckStatus.Failed, $"etcd names {published ?? view.PublishedPrimary?.Value ?? "nobody"} while {(running.Length == 0 ? "nobody" : string.Join(" and ", running))} runs as the primary",
                 "clients are led there: see the log of that node's agent");
-        if (facts.Config.Manager != ClusterManager.Native || !facts.StoreWasRead)
+        if (!facts.Config.Manager.Has(ManagerCapability.Elections) || !facts.StoreWasRead)
         {
             yield break;
         }
@@ -246,7 +247,7 @@ internal static class Checkup
         }
     }
 
-    private static IEnumerable<PreflightCheck> Automation(CheckupFacts facts)
+    private static IEnumerable<PreflightCheck> Suspensions(CheckupFacts facts)
     {
         if (facts.StoreWasRead)
         {
@@ -259,34 +260,6 @@ internal static class Checkup
         {
             yield return new("NodeInService", CheckStatus.Warning, $"{node.Name} is {node.Node.Suspended}", $"Resume-PgClusterNode {node.Name} puts it back");
         }
-
-        if (facts.Config.Manager == ClusterManager.Pacemaker)
-        {
-            foreach (var check in PacemakerCheckup.Run(facts.View))
-            {
-                yield return check;
-            }
-
-            yield break;
-        }
-
-        yield return facts.Config.Failover.Mode == FailoverMode.Automatic
-            ? new("AutomaticFailover", CheckStatus.Passed, "the agents replace a primary that is gone")
-            : new("AutomaticFailover", CheckStatus.Warning, $"failover.mode is {facts.Config.Failover.Mode.ToString().ToLowerInvariant()}: a primary that is gone stays gone until somebody comes", "set failover.mode = \"automatic\"");
-        yield return facts.Outlook switch
-        {
-            null => new("Successor", CheckStatus.Failed, "who would lead next cannot be found out", "bring etcd back", Reason.StoreUnavailable),
-
-            // Nobody is to take over then, and the leader goes on without its guard: that somebody could is no promise that is broken.
-            { Suspended: true } outlook when outlook.Winner is null || !outlook.Vouched =>
-                new("Successor", CheckStatus.Warning,
-                    $"nobody is to take over now, and nobody could: {(facts.Leader is { } leader && facts.LastLeader is { MayStillRun: true } ? $"{leader.Node} leads without its guard" : outlook.Evidence)}",
-                    "it is checked anew when automatic failover is on again", Reason.NoEligibleCandidate),
-            { Winner: null } outlook => new("Successor", CheckStatus.Failed, $"nobody could take over now: {outlook.Evidence}", "see Invoke-PgElection -WhatIf for what speaks against each", Reason.NoEligibleCandidate),
-            { Vouched: false } outlook => new("Successor", CheckStatus.Failed, $"{outlook.Winner} would take over, but nobody vouches for every acknowledged commit: {outlook.Evidence}",
-                "name synchronous standbys, or bring them back", Reason.DataLossNotAllowed),
-            var outlook => new("Successor", CheckStatus.Passed, $"{outlook.Winner} would take over: {outlook.Evidence}"),
-        };
     }
 
     private static IEnumerable<PreflightCheck> Servers(CheckupFacts facts)

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Topology;
 
@@ -36,11 +37,11 @@ internal static class InspectionChecks
 
     private static string FilesPassed(string names) => $"the configuration files of {names} have no errors";
 
-    /// <summary>Pacemaker starts the servers itself.</summary>
     private static IEnumerable<PreflightCheck> NextStarts(ClusterView view)
     {
+        var agentsStart = view.Manager.Has(ManagerCapability.ServerControl);
         (string, NextStart?)[] nodes =
-            [.. view.Nodes.Where(n => n.AcceptsConnections && view.Manager == ClusterManager.Native).Select(n => (n.Name, n.Inspection?.NextStart))];
+            [.. view.Nodes.Where(n => n.AcceptsConnections && agentsStart).Select(n => (n.Name, n.Inspection?.NextStart))];
         return [.. NextStartChecks.Run(nodes, CheckStatus.Failed), .. NextStartChecks.Keepers(nodes)];
     }
 
@@ -48,14 +49,16 @@ internal static class InspectionChecks
         .Where(setting => setting.Name == PendingSetting.Program)
         .Select(program => new PreflightCheck("PendingRestart", CheckStatus.Warning,
             $"{node.Name} still runs PostgreSQL {program.Value}, whose program was replaced on disk by {program.NewValue ?? "an unknown version"}",
-            view.Manager == ClusterManager.Native ? "Restart-PgClusterNode -PendingRestart" : "restart the server through its cluster manager"));
+            view.Manager.Has(ManagerCapability.ServerControl)
+                ? "Restart-PgClusterNode -PendingRestart"
+                : "restart the server through its cluster manager"));
 
     private static List<PreflightCheck> Connections(ClusterView view, IEnumerable<NodeObservation> nodes, string? target)
     {
         var upstreams = view.Nodes.Where(n => n.AcceptsConnections && (target is null || n.Name == target)).ToArray();
         return Judge(
             Connection,
-            nodes.Where(n => view.Manager == ClusterManager.Native && upstreams.Any(u => u.Name != n.Name)),
+            nodes.Where(n => view.Manager.Has(ManagerCapability.ReplicationControl) && upstreams.Any(u => u.Name != n.Name)),
             ConnectionsOf,
             names => $"{names} can open a replication connection to {target ?? "every other running node"}");
     }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Rejoin;
@@ -36,7 +37,7 @@ internal static class SlotCheckup
             yield return Logical(view, primary);
         }
 
-        foreach (var check in Horizon(view).Concat(view.Manager == ClusterManager.Native ? External(view, primary) : []))
+        foreach (var check in Horizon(view).Concat(view.Manager.Has(ManagerCapability.ReplicationControl) ? External(view, primary) : []))
         {
             yield return check;
         }

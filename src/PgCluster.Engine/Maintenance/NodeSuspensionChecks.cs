@@ -19,7 +19,7 @@ internal static class NodeSuspensionChecks
         }
 
         var moves = (request.Drain || request.HandsOver) && node is not null && view.Primary?.Name == node.Name;
-        var failover = moves ? FailoverChecks.Assess(view, FailoverOf(request, heldLockKey), config.Failover) : null;
+        var failover = moves ? view.Manager.AssessFailover(view, FailoverOf(request, heldLockKey), config.Failover) : null;
         var primary = moves ? failover!.To : view.Primary?.Name;
         PreflightCheck[] checks =
         [
@@ -52,14 +52,16 @@ internal static class NodeSuspensionChecks
                 "start it, or leave -Drain out: only the agent can see the sessions", Reason.AgentUnreachable);
         }
 
-        if (config.Manager == ClusterManager.Pacemaker && request.HandsOver)
+        if (!config.Manager.Has(ManagerCapability.ReplicationControl) && request.HandsOver)
         {
-            yield return new("RolesAreOurs", CheckStatus.Failed, "Pacemaker holds this cluster together: there are no roles to hand over", "Suspend-PgClusterNode -Drain takes the node out of service", Reason.NotSupportedHere);
+            yield return new("RolesAreOurs", CheckStatus.Failed, $"{config.Manager} manages this cluster: there are no roles to hand over",
+                "Suspend-PgClusterNode -Drain takes the node out of service", Reason.NotSupportedHere);
         }
 
-        if (config.Manager == ClusterManager.Pacemaker && node.Name == primary)
+        if (config.Manager.Has(ManagerCapability.StopsSuspendedNodes) && node.Name == primary)
         {
-            yield return new("Primary", CheckStatus.Failed, $"{node.Name} is the primary, and Pacemaker would stop its server", "-Drain moves the primary first", Reason.NodeNeeded);
+            yield return new("Primary", CheckStatus.Failed, $"{node.Name} is the primary, and {config.Manager} would stop its server",
+                "-Drain moves the primary first", Reason.NodeNeeded);
             yield break;
         }
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Roles;
 using PgCluster.Engine.State;
 using PgCluster.Engine.Topology;
@@ -21,6 +20,9 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
     public NodeSuspension? Details { get; private set; }
 
     protected override string Purpose => $"suspension of {request.Node}";
+
+    private string Primary =>
+        _moved?.NewPrimary ?? Plan.From ?? throw new PgClusterException(Reason.NoPrimary, "no node runs as the primary");
 
     public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
@@ -64,9 +66,9 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
                 [node], request.DrainTimeout + Options.HealthCheckTimeout, Guarded(DrainAsync));
         }
 
-        if (Config.Manager == ClusterManager.Pacemaker)
+        if (Cluster.Manager.SuspendNodeStep(Cluster, node) is { } last)
         {
-            Step("standby", $"have Pacemaker stop the server of {node}", [node], Config.Pacemaker.CommandTimeout + Options.FollowTimeout, Guarded(StandByAsync));
+            Step(last.Name, last.Text, [node], last.Timeout, Guarded(ct => last.RunAsync(Token, Primary, ct)));
         }
     });
 
@@ -144,16 +146,6 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
         return report.Outcome == OperationOutcome.Succeeded
             ? string.Create(CultureInfo.InvariantCulture, $"{report.NewPrimary} is the primary, clients were paused for {report.PausedSeconds ?? 0:0.000} s; operation {report.Id}")
             : throw new PgClusterException(report.ErrorReason ?? Reason.RolledBack, $"the failover ended {report.Outcome}: {report.Error}; operation {report.Id}") { Target = request.Node };
-    }
-
-    /// <summary>By the primary's agent before others: the node's own may not outlive it.</summary>
-    private async Task<string> StandByAsync(CancellationToken cancellationToken)
-    {
-        var primary = _moved?.NewPrimary ?? Plan.From ?? throw new PgClusterException(Reason.NoPrimary, "no node runs as the primary");
-        await Peers.AnyAsync(Config, primary, agent => agent.SetStandbyAsync(Token, request.Node, cancellationToken));
-        await PacemakerWait.UntilAsync(
-            Observer, Config.Pacemaker, Time, p => p.Of(request.Node) is { InStandby: true, SyncState: SyncState.None }, $"standby of {request.Node}", cancellationToken);
-        return $"Pacemaker runs nothing on {request.Node}";
     }
 
     /// <summary>Until the leader's role loop has given its role to another node, or found that there is none.</summary>

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
@@ -51,9 +52,9 @@ internal static class NodeSuspensions
 
     /// <summary>Puts a node back into service; what it was suspended for, or null when it was in service.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>, or why the store does not do it.</exception>
-    public static async Task<NodeSuspension?> ResumeAsync(ClusterScope cluster, string node, string actor, CancellationToken cancellationToken)
+    public static async Task<NodeSuspension?> ResumeAsync(
+        IClusterStore store, ClusterConfig config, string node, string actor, TimeProvider time, CancellationToken cancellationToken)
     {
-        var (store, _, config, time) = cluster;
         var suspension = (await ReadAsync(store, cancellationToken)).GetValueOrDefault(node);
         if (suspension is null || !await DeleteAsync(store, node, cancellationToken))
         {

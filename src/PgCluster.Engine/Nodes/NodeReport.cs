@@ -27,6 +27,10 @@ internal sealed record NodeReport(string Name, PostgresStatus Postgres, string A
     /// <summary>What the agent sees of Pacemaker; null where that is not the cluster's manager.</summary>
     public Pacemaker.PacemakerReport? Pacemaker { get; init; }
 
+    /// <summary>The report about the external manager, whichever it is; null when there is none.</summary>
+    [JsonIgnore]
+    public IManagerReport? Manager => Pacemaker;
+
     /// <summary>As JSON, as it stands in the store.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.NodeReport);
 

@@ -106,10 +106,9 @@ internal sealed class SafetyMonitor(
     {
         // An agent that reports to etcd but does not answer this one is alive. Its report is too old for an election.
         NodeReport[] reports = [.. answers.UnionBy(stored, r => r.Name)];
-        var election = ballot is { State: { Leader: { } leader, IsSuspended: false } }
-            && config is { Manager: ClusterManager.Native, Failover.Mode: FailoverMode.Automatic, Nodes.Count: > 1 }
-                ? ballot.Rehearse(config, [.. answers.Where(r => r.Name != leader.Node)], _ => null)
-                : null;
+        var election = ballot is { State: { Leader: { } leader, IsSuspended: false } } && config.HoldsElections
+            ? ballot.Rehearse(config, [.. answers.Where(r => r.Name != leader.Node)], _ => null)
+            : null;
         return new(config, reports)
         {
             IsInitialized =

@@ -46,8 +46,8 @@ internal static class SafetyRule
                 ? $"{node.Name}: {report.Postgres.Role}, {report.Postgres.State}"
                 : $"{node.Name}: its agent does not answer"));
 
-        // Pacemaker also runs a primary whose agent is down or is pgsql-cluster-manager's.
-        var hasUnseenPrimary = facts.Reports.Any(r => r.Pacemaker?.Primary is { } name && facts.Reports.All(other => other.Name != name));
+        // An external manager also runs a primary whose agent is down or is pgsql-cluster-manager's.
+        var hasUnseenPrimary = facts.Reports.Any(r => r.Manager?.Primary is { } name && facts.Reports.All(other => other.Name != name));
         if (primaries.Length > 0 || (facts.IsInitialized && !hasUnseenPrimary))
         {
             yield return new(ClusterCondition.NoPrimary, primaries.Length == 0, states);
@@ -76,11 +76,9 @@ internal static class SafetyRule
         {
             yield return new(ClusterCondition.NoSuccessor, election.Winner is null, election.Evidence);
         }
-        else if (primary.Pacemaker is { Error: null, InMaintenance: false } pacemaker && facts.Config.Nodes.Count > 1)
+        else if (primary.Manager?.FindSuccessor() is { } successor && facts.Config.Nodes.Count > 1)
         {
-            yield return new(
-                ClusterCondition.NoSuccessor, pacemaker.Synchronous is null,
-                $"Pacemaker would promote {pacemaker.Synchronous ?? "no standby"}");
+            yield return new(ClusterCondition.NoSuccessor, !successor.Exists, successor.Evidence);
         }
     }
 }

@@ -7,7 +7,8 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Operations;
 
 /// <summary>A cluster with the nodes that it had at one moment, and the ways to them.</summary>
-internal sealed record ClusterScope(IClusterStore Store, IClusterPeers Peers, ClusterConfig Config, TimeProvider Time);
+internal sealed record ClusterScope(
+    IClusterStore Store, IClusterPeers Peers, ClusterConfig Config, TimeProvider Time, IClusterManager Manager);
 
 /// <summary>An operation on a cluster: it works under the cluster's lock, and its report goes to the cluster's history.</summary>
 internal abstract class ClusterOperation(ClusterScope cluster, string why, string actor)
@@ -31,7 +32,7 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
 
     protected StoreKeys Keys => new(Config.Etcd.PrimaryKey);
 
-    protected ClusterObserver Observer => field ??= new(Store, Peers, Config, Time);
+    protected ClusterObserver Observer => field ??= new(cluster);
 
     /// <summary>What proves the lock to the agents.</summary>
     protected OperationToken Token => _token ?? throw new InvalidOperationException("the lock comes first");

@@ -172,11 +172,6 @@ internal sealed record CibNode
     public required IReadOnlyDictionary<string, string> ExitReasons { get; init; }
 }
 
-/// <summary>Where a resource has to be, or must not be.</summary>
-/// <param name="Id">Its id.</param>
-/// <param name="Resource">What it is about.</param>
-internal sealed record CibConstraint(string Id, string Resource);
-
 /// <summary>PostgreSQL as Pacemaker runs it.</summary>
 /// <param name="Name">The primitive; the attributes of the nodes begin with it.</param>
 /// <param name="Group">The clone around it, promotable or of the old kind <c>master</c>, which is what is moved; null when its instances cannot be promoted.</param>

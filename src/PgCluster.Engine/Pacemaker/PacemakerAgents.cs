@@ -1,24 +1,24 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>What is asked of Pacemaker works from every node: the agent of one is asked, and the others' where that is not ours or does not answer.</summary>
-internal static class PacemakerAgents
+internal sealed class PacemakerAgents(Func<string, IPacemakerAgent> agentOf, ClusterConfig config)
 {
+    public IPacemakerAgent Of(string node) => agentOf(node);
+
     /// <summary>Asks one agent after the other until one does it.</summary>
-    /// <param name="peers">The way to them.</param>
     /// <param name="first">The node whose agent is asked first.</param>
     /// <param name="call">What is asked; asking twice has to be the same as asking once.</param>
     /// <exception cref="PgClusterException">What the first agent of ours said that has it refused; where none is ours or answers, why the first did not.</exception>
-    public static async Task<T> AnyAsync<T>(this IClusterPeers peers, ClusterConfig config, string first, Func<IPacemakerAgent, Task<T>> call)
+    public async Task<T> AnyAsync<T>(string first, Func<IPacemakerAgent, Task<T>> call)
     {
         PgClusterException? failure = null;
         foreach (var name in config.Nodes.Select(n => n.Name).OrderByDescending(n => n == first))
         {
             try
             {
-                return await call(peers.Pacemaker(name));
+                return await call(agentOf(name));
             }
             catch (PgClusterException e) when (e.Reason is Reason.ForeignAgent or Reason.AgentUnreachable)
             {
@@ -32,10 +32,9 @@ internal static class PacemakerAgents
     /// <summary>
     /// Has the constraint of a move taken back by whoever can. The agent that asked for it may be gone with its host, and then answers nothing at all: whoever is late is asked again after the others, for longer.
     /// </summary>
-    /// <param name="peers">The way to them.</param>
     /// <param name="first">The node whose agent is asked first.</param>
     /// <exception cref="PgClusterException">Nobody could, and why the first could not.</exception>
-    public static async Task ClearMoveAsync(this IClusterPeers peers, ClusterConfig config, TimeProvider time, string first, CancellationToken cancellationToken)
+    public async Task ClearMoveAsync(TimeProvider time, string first, CancellationToken cancellationToken)
     {
         PgClusterException? failure = null;
         var toAsk = new Queue<(string Name, TimeSpan Patience)>(config.Nodes.Select(n => n.Name).OrderByDescending(n => n == first).Select(n => (n, config.Failover.HealthCheckTimeout)));
@@ -44,7 +43,7 @@ internal static class PacemakerAgents
             using var budget = new TimeLimit(agent.Patience, time, cancellationToken);
             try
             {
-                await peers.Pacemaker(agent.Name).ClearMoveAsync(budget.Token);
+                await agentOf(agent.Name).ClearMoveAsync(budget.Token);
                 return;
             }
             catch (PgClusterException e)
@@ -62,7 +61,7 @@ internal static class PacemakerAgents
     }
 
     /// <summary>As <see cref="AnyAsync{T}"/>, for what has no answer.</summary>
-    public static Task AnyAsync(this IClusterPeers peers, ClusterConfig config, string first, Func<IPacemakerAgent, Task> call) => peers.AnyAsync(config, first, async agent =>
+    public Task AnyAsync(string first, Func<IPacemakerAgent, Task> call) => AnyAsync(first, async agent =>
     {
         await call(agent);
         return true;

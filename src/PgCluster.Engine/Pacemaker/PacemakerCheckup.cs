@@ -60,11 +60,6 @@ internal static class PacemakerCheckup
     /// <summary>Whether Pacemaker would stop and start the server of a node that is to be repaired.</summary>
     public static IEnumerable<PreflightCheck> BeforeRepair(ClusterView view, string node)
     {
-        if (view.Manager != ClusterManager.Pacemaker)
-        {
-            yield break;
-        }
-
         if (view.Pacemaker is { InMaintenance: true })
         {
             yield return new("NotInMaintenance", CheckStatus.Failed, "Pacemaker is in maintenance mode: it would neither stop nor start the server", "Resume-PgCluster ends it, or crm_attribute where somebody else began it", Reason.PreflightFailed);

@@ -7,7 +7,8 @@ using PgCluster.Engine.Topology;
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>The failover where Pacemaker moves the primary: it is asked, and waited for. Whatever becomes of it, the constraint goes.</summary>
-internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest request) : FailoverOperation(cluster, request)
+internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest request, PacemakerAgents agents)
+    : FailoverOperation(cluster, request)
 {
     private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(200);
 
@@ -18,7 +19,12 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
         if (await base.PlanAsync(cancellationToken) is { Steps.Count: > 0, To: { } target })
         {
             var rehearsed = await SimulateAsync(target, cancellationToken);
-            Plan = Plan with { Checks = [.. Plan.Checks, rehearsed], Steps = rehearsed.Status == CheckStatus.Failed ? [] : Plan.Steps };
+            Plan = Plan with
+            {
+                Checks = [.. Plan.Checks, rehearsed],
+                Steps = rehearsed.Status == CheckStatus.Failed ? [] : Plan.Steps,
+                Forecast = rehearsed.Status == CheckStatus.Passed ? $"Pacemaker would do: {rehearsed.Evidence}" : null,
+            };
         }
 
         return Plan;
@@ -58,7 +64,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
         using var budget = new TimeLimit(Config.Pacemaker.QueryTimeout * 3, Time, cancellationToken);
         try
         {
-            var actions = await Peers.AnyAsync(Config, target, agent => agent.SimulateMoveAsync(target, budget.Token));
+            var actions = await agents.AnyAsync(target, agent => agent.SimulateMoveAsync(target, budget.Token));
             return actions.Count > 0
                 ? new PreflightCheck(Name, CheckStatus.Passed, string.Join("; ", actions))
                 : new PreflightCheck(Name, CheckStatus.Failed, $"Pacemaker would do nothing when it is asked to move the primary to {target}", "crm_simulate --live-check -s says what keeps it", Reason.TargetNotEligible);
@@ -122,7 +128,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     {
         // From here it is Pacemaker's to say.
         (_asked, Primary) = (true, null);
-        await Peers.AnyAsync(Config, Target.Name, agent => agent.MoveAsync(Token, Target.Name, cancellationToken));
+        await agents.AnyAsync(Target.Name, agent => agent.MoveAsync(Token, Target.Name, cancellationToken));
         return $"Pacemaker was asked to move the primary to {Target.Name}";
     }
 
@@ -130,7 +136,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
     {
         try
         {
-            return Promoted(await Peers.AnyAsync(Config, Target.Name, agent => agent.WaitForPromotionAsync(Token, Target.Name, cancellationToken)));
+            return Promoted(await agents.AnyAsync(Target.Name, agent => agent.WaitForPromotionAsync(Token, Target.Name, cancellationToken)));
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
@@ -164,7 +170,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
             return "nothing was left";
         }
 
-        await Peers.ClearMoveAsync(Config, Time, Promotion is null ? Plan.From! : Target.Name, cancellationToken);
+        await agents.ClearMoveAsync(Time, Promotion is null ? Plan.From! : Target.Name, cancellationToken);
         _asked = false;
         return "the constraint was taken back";
     }
@@ -231,7 +237,7 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
             await Task.Delay(BetweenLooks, Time, cancellationToken);
         }
 
-        return await Peers.Pacemaker(name).SettleAsync(Token, AddressOf(Target.Name), cancellationToken);
+        return await agents.Of(name).SettleAsync(Token, AddressOf(Target.Name), cancellationToken);
     }
 
     private static NodeObservation Of(IEnumerable<NodeObservation> nodes, string name) =>

@@ -1,7 +1,9 @@
+using PgCluster.Engine.Nodes;
+
 namespace PgCluster.Engine.Pacemaker;
 
 /// <summary>What an agent sees of Pacemaker at one moment; part of its report.</summary>
-internal sealed record PacemakerReport
+internal sealed record PacemakerReport : IManagerReport
 {
     /// <summary>Why Pacemaker could not be asked, or is not to be believed; null when neither.</summary>
     public string? Error { get; init; }
@@ -47,4 +49,28 @@ internal sealed record PacemakerReport
 
     /// <summary>A node by its name; null when Pacemaker does not have it.</summary>
     public PacemakerMember? Of(string node) => Members.FirstOrDefault(m => m.Name == node);
+
+    public (bool Exists, string Evidence)? FindSuccessor() =>
+        Error is null && !InMaintenance ? (Synchronous is not null, $"Pacemaker would promote {Synchronous ?? "no standby"}") : null;
+
+    public string Describe(string node) => $"Pacemaker: {Error ?? Of(node)?.Evidence ?? "does not have this node"}";
 }
+
+/// <summary>A node in a <see cref="PacemakerReport"/>.</summary>
+/// <param name="IsOnline">Whether it is a member now and its controller answers.</param>
+/// <param name="InStandby">Whether it was told to run nothing.</param>
+/// <param name="Role">What Pacemaker has its server for.</param>
+/// <param name="SyncState">How its server takes part in synchronous replication, as Pacemaker has it.</param>
+/// <param name="Failures">How often its server failed, by what it did.</param>
+/// <param name="Evidence">What this is judged by, in the words of the resource agent.</param>
+internal sealed record PacemakerMember(
+    string Name, bool IsOnline, bool InStandby, NodeRole Role, SyncState SyncState, IReadOnlyDictionary<string, int> Failures, string Evidence)
+{
+    /// <summary>The condition its server is in, as Pacemaker has it.</summary>
+    public NodeState State { get; init; }
+}
+
+/// <summary>Where a resource has to be, or must not be.</summary>
+/// <param name="Id">Its id.</param>
+/// <param name="Resource">What it is about.</param>
+internal sealed record CibConstraint(string Id, string Resource);

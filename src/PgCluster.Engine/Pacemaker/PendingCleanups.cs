@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 
@@ -153,14 +154,14 @@ internal sealed record PendingCleanup(CleanupKind Kind, string Target, string Wh
     /// <summary>The key it stands under.</summary>
     public string Key => KeyOf(Kind, Target);
 
-    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.PendingCleanup);
+    public string ToJson() => JsonSerializer.Serialize(this, CleanupJson.Default.PendingCleanup);
 
     /// <summary>The key of a cleanup.</summary>
     public static string KeyOf(CleanupKind kind, string target) =>
         Prefix + kind.ToString().ToLowerInvariant() + (target.Length > 0 ? "/" + target : "");
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
-    public static PendingCleanup? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.PendingCleanup);
+    public static PendingCleanup? FromJson(string? json) => EngineJson.Read(json, CleanupJson.Default.PendingCleanup);
 }
 
 /// <summary>What can be owed to Pacemaker.</summary>
@@ -175,3 +176,8 @@ internal enum CleanupKind
     /// <summary>A node in standby: it may run servers again.</summary>
     Standby,
 }
+
+/// <summary>A cleanup of an unknown kind cannot be read, and is left to an agent of the version that wrote it.</summary>
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower, UseStringEnumConverter = true)]
+[JsonSerializable(typeof(PendingCleanup))]
+internal sealed partial class CleanupJson : JsonSerializerContext;

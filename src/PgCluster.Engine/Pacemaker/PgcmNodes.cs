@@ -10,9 +10,9 @@ internal static class PgcmNodes
 {
     /// <summary>The same nodes with what others see of those that do not say it themselves.</summary>
     /// <param name="nodes">As their own agents see them.</param>
-    /// <param name="theirs">The nodes whose agent is pgsql-cluster-manager's.</param>
-    public static IReadOnlyList<NodeObservation> Seen(IReadOnlyList<NodeObservation> nodes, IReadOnlySet<string> theirs)
+    public static IReadOnlyList<NodeObservation> Seen(IReadOnlyList<NodeObservation> nodes)
     {
+        var theirs = nodes.Where(n => n.IsPgcm).Select(n => n.Name).ToHashSet(StringComparer.Ordinal);
         if (theirs.Count == 0)
         {
             return nodes;
@@ -28,17 +28,16 @@ internal static class PgcmNodes
         if (seer?.Pacemaker?.Of(node.Name) is not { } member)
         {
             var unseen = seer is null ? "no agent of PgCluster's sees a Pacemaker with quorum" : $"the Pacemaker of {seer.Name} does not have this node";
-            return node with { IsPgcm = true, Node = node.Node with { State = NodeState.Unknown, Evidence = $"pgsql-cluster-manager's agent; {unseen}" } };
+            return node with { Node = node.Node with { State = NodeState.Unknown, Evidence = $"pgsql-cluster-manager's agent; {unseen}" } };
         }
 
         // A status in Pacemaker may be one of before the primary changed: where the primary tells who streams from it, that counts.
-        var writer = seer.IsRunningPrimary && seer.Pacemaker.Primary == seer.Name ? seer.Postgres : null;
+        var writer = seer.IsRunningPrimary && seer.Pacemaker!.Primary == seer.Name ? seer.Postgres : null;
         var peer = writer?.Standbys.FirstOrDefault(p => p.Name == node.Name && p.State == "streaming");
         var streams = member.SyncState != SyncState.None && (writer is null || peer is not null);
         var lost = member.SyncState != SyncState.None && !streams;
         return node with
         {
-            IsPgcm = true,
             Node = node.Node with
             {
                 Role = member.Role,
@@ -46,14 +45,14 @@ internal static class PgcmNodes
                 SyncState = streams ? member.SyncState : SyncState.None,
                 Timeline = streams || member.Role == NodeRole.Primary ? writer?.Timeline ?? TimelineOf(nodes) : 0,
                 LagBytes = writer?.Lsn is { } written ? peer?.ReplayLsn?.BytesBehind(written) : null,
-                Upstream = streams ? seer.Pacemaker.Primary : null,
+                Upstream = streams ? seer.Pacemaker!.Primary : null,
                 Evidence = $"pgsql-cluster-manager's agent; as {seer.Name} sees it in Pacemaker: {member.Evidence}{(lost ? $"; it does not stream from {seer.Name}" : "")}",
             },
         };
     }
 
     /// <summary>How a standby takes part in synchronous replication its primary says; where that has no agent of ours, Pacemaker.</summary>
-    private static NodeObservation Ours(NodeObservation node, NodeObservation? seer, IReadOnlySet<string> theirs) =>
+    private static NodeObservation Ours(NodeObservation node, NodeObservation? seer, HashSet<string> theirs) =>
         seer?.Pacemaker is { Primary: { } primary } seen && theirs.Contains(primary) && node.Node is { Role: NodeRole.Standby, State: NodeState.Running } && seen.Of(node.Name) is { } member
             ? node with { Node = node.Node with { SyncState = member.SyncState } }
             : node;

@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Topology;
 
@@ -20,14 +21,16 @@ internal static class ReadinessRule
             return new NodeReadiness(name, ["is no node of the cluster"]);
         }
 
-        string?[] missing = condition == NodeCondition.Ready ? [Role(look, node) ?? Seen(look.View, node), Service(node), Health(look, node)] : [Role(look, node)];
+        string?[] missing = condition == NodeCondition.Ready
+            ? [Role(look, node) ?? look.View.Manager.WhyNotReady(look.View, node), Service(node), Health(look, node)]
+            : [Role(look, node)];
         return new NodeReadiness(name, [.. missing.OfType<string>()]);
     }
 
     private static string? Role(ReadinessSnapshot look, NodeObservation node)
     {
         var view = look.View;
-        var leads = look.Manager == ClusterManager.Native ? view.Leader?.Node : view.Primary?.Name;
+        var leads = view.Manager.Has(ManagerCapability.Elections) ? view.Leader?.Node : view.Primary?.Name;
         return node switch
         {
             { Postgres: null } => $"its agent does not answer ({node.Node.Evidence})",
@@ -58,16 +61,6 @@ internal static class ReadinessRule
         };
     }
 
-    /// <summary>Pacemaker learns late that a standby streams, and until then it would promote nobody.</summary>
-    private static string? Seen(ClusterView view, NodeObservation node) => view.Pacemaker is { IsSynchronous: true } pacemaker && node.Node.Role == NodeRole.Standby && node.Node.Suspended is null
-        ? pacemaker.Of(node.Name) switch
-        {
-            { State: NodeState.Running } when pacemaker.Synchronous is not null => null,
-            { State: NodeState.Running } member => $"Pacemaker has no synchronous standby yet ({member.Evidence})",
-            var member => $"Pacemaker does not see it stream yet ({member?.Evidence ?? "it does not have this node"})",
-        }
-        : null;
-
     private static string? Service(NodeObservation node) => node.Node.Suspended is { } suspended ? $"it is {suspended}" : null;
 
     /// <summary>A node whose agent does not answer is seen so by the observers too: said once.</summary>
@@ -85,6 +78,5 @@ internal static class ReadinessRule
 }
 
 /// <summary>What one look found of everything that nodes can be waited for.</summary>
-/// <param name="Manager">What holds the cluster together: who says which node is the primary.</param>
 /// <param name="Consensus">What the observers agree on; null when that is not known.</param>
-internal sealed record ReadinessSnapshot(ClusterManager Manager, ClusterView View, ConsensusView? Consensus);
+internal sealed record ReadinessSnapshot(ClusterView View, ConsensusView? Consensus);

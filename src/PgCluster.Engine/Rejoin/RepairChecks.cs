@@ -1,6 +1,6 @@
 using System.Globalization;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Restart;
 using PgCluster.Engine.Topology;
 
@@ -83,23 +83,25 @@ internal static class RepairChecks
         CommonChecks.NodeKnown(view, request.Node),
         Leader(view, request.Node),
         .. Agent(view, request.Node),
-        .. PacemakerCheckup.BeforeRepair(view, request.Node),
+        .. view.Manager.CheckRepair(view, request.Node),
     ];
 
     private static PreflightCheck Leader(ClusterView view, string node)
     {
-        var leads = view.Manager == ClusterManager.Pacemaker ? view.Pacemaker?.Primary : view.Leader?.Node;
+        var leads = view.Manager.LeaderOf(view);
         if (leads == node || view.Primary?.Name == node)
         {
             return new("LeadsNot", CheckStatus.Failed, $"{node} leads", "a node that leads needs no repair; Invoke-PgFailover moves the primary away from it", Reason.NodeNeeded);
         }
 
+        var leadership = view.Manager.Has(ManagerCapability.Elections) ? "holds the leader's lease" : $"is it for {view.Manager.Kind}";
         return view.Primary switch
         {
             null => new("Leader", CheckStatus.Failed, "there is no primary that the node could stream from",
-                view.Manager == ClusterManager.Pacemaker ? "see why Pacemaker promotes nobody: crm_mon -1 -A -f" : "see why nobody leads: Invoke-PgElection -WhatIf", Reason.NoPrimary),
+                $"run {view.Manager.PromotionDiagnosis} to see why no node is promoted", Reason.NoPrimary),
             { } primary when leads != primary.Name => new("Leader", CheckStatus.Failed,
-                $"{primary.Name} runs as the primary and {leads ?? "nobody"} {(view.Manager == ClusterManager.Pacemaker ? "is it for Pacemaker" : "holds the leader's lease")}", "wait until one node does both", Reason.NoPrimary),
+                $"{primary.Name} runs as the primary and {leads ?? "nobody"} {leadership}",
+                "wait until one node does both", Reason.NoPrimary),
             { } primary => new("Leader", CheckStatus.Passed,
                 string.Create(CultureInfo.InvariantCulture, $"{primary.Name} leads on timeline {primary.Node.Timeline}")),
         };
@@ -128,7 +130,9 @@ internal static class RepairChecks
         if (method != RejoinMethod.Follow && view.Nodes.FirstOrDefault(n => n.Name == node)?.Node.SyncState is SyncState.Sync or SyncState.Quorum)
         {
             yield return new("Synchronous", CheckStatus.Warning, $"{node} is a synchronous standby, and is away while it is copied",
-                view.Manager == ClusterManager.Pacemaker ? "commits wait for those that are left" : "commits wait for those that are left; take it out of service first: Suspend-PgClusterNode");
+                view.Manager.Has(ManagerCapability.StopsSuspendedNodes)
+                    ? "commits wait for those that are left"
+                    : "commits wait for those that are left; take it out of service first: Suspend-PgClusterNode");
         }
     }
 }

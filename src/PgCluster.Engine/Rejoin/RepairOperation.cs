@@ -1,4 +1,5 @@
 using System.Globalization;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.State;
 
@@ -64,7 +65,7 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
 
     private async Task<string> RecheckAsync(CancellationToken cancellationToken)
     {
-        if (Config.Manager == ClusterManager.Pacemaker)
+        if (!Config.Manager.Has(ManagerCapability.Elections))
         {
             var primary = await ServerOfAsync(Details.Upstream!, cancellationToken);
             return primary is { Role: NodeRole.Primary, State: NodeState.Running } && primary.Timeline == Details.UpstreamTimeline

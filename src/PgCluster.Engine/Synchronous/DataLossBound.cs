@@ -25,7 +25,7 @@ internal static class DataLossBound
                 $"none by automatic failover, but commits are on {primary.Name} only, so no standby would replace it", "bring a standby back");
         }
 
-        var limit = config is { Manager: ClusterManager.Native, Failover.Mode: FailoverMode.Automatic } && config.Nodes.Count > 1
+        var limit = config.HoldsElections
             ? $"up to {SizeText.Format(config.Failover.DataLossLimit)} of WAL (failover.max_data_loss) "
                 + $"and the last {DurationText.Format(config.Agent.ProbeInterval)} of commits"
             : "unbounded";

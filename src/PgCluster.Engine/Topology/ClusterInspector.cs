@@ -48,9 +48,9 @@ internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config
 
     private async Task<ClusterView> InspectAsync(ClusterView view, Func<string, bool> isUpstream, CancellationToken cancellationToken)
     {
-        // Under Pacemaker the resource agent writes primary_conninfo, so the agents do not know it.
-        var upstreams = view.Nodes.Where(n => view.Manager == ClusterManager.Native && n.AcceptsConnections && isUpstream(n.Name))
-            .Select(n => n.Name).ToArray();
+        // Only an agent that writes primary_conninfo knows how its server connects.
+        var knowsConnection = view.Manager.Has(ManagerCapability.ReplicationControl);
+        var upstreams = view.Nodes.Where(n => knowsConnection && n.AcceptsConnections && isUpstream(n.Name)).Select(n => n.Name).ToArray();
         return view with { Nodes = await Task.WhenAll(view.Nodes.Select(InspectNodeAsync)) };
 
         async Task<NodeObservation> InspectNodeAsync(NodeObservation node)

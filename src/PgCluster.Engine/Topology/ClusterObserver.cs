@@ -1,11 +1,10 @@
 using System.Globalization;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Maintenance;
 using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Restart;
 using PgCluster.Engine.State;
@@ -17,20 +16,25 @@ namespace PgCluster.Engine.Topology;
 /// Looks at a whole cluster: store, agents and keepers all at once, each within the health check's timeout, so that a dead host
 /// delays nobody. What does not answer is a row with a state, never an error.
 /// </summary>
-internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, ClusterConfig config, TimeProvider time)
+internal sealed class ClusterObserver(ClusterScope cluster)
 {
-    private readonly ClusterInspector _inspector = new(peers, config, time);
+    private readonly IClusterStore _store = cluster.Store;
+    private readonly IClusterPeers _peers = cluster.Peers;
+    private readonly ClusterConfig _config = cluster.Config;
+    private readonly ClusterInspector _inspector = new(cluster.Peers, cluster.Config, cluster.Time);
 
     /// <summary>Every node of the configuration.</summary>
-    public async Task<IReadOnlyList<NodeObservation>> ObserveNodesAsync(CancellationToken cancellationToken)
+    public Task<IReadOnlyList<NodeObservation>> ObserveNodesAsync(CancellationToken cancellationToken) =>
+        cluster.Manager.ObserveNodesAsync(cluster, cancellationToken);
+
+    /// <summary>Every node as its own agent reports it, for a manager that has an agent on each node.</summary>
+    public async Task<IReadOnlyList<NodeObservation>> AskAgentsAsync(CancellationToken cancellationToken)
     {
         var suspended = SuspendedAsync(cancellationToken);
-        var answers = await Task.WhenAll(config.Nodes.Select(n => AskAsync(n, cancellationToken)));
+        var answers = await Task.WhenAll(_config.Nodes.Select(n => AskAsync(n, cancellationToken)));
         (NodeConfig Node, NodeReport? Report, string Error)[] reports = [.. answers.Select(a => (a.Node, a.Report, a.Error))];
         var ahead = await FindAheadAsync(reports, cancellationToken);
-        return PgcmNodes.Seen(
-            Combine(reports, await suspended, ahead),
-            answers.Where(a => a.IsPgcm).Select(a => a.Node.Name).ToHashSet(StringComparer.Ordinal));
+        return [.. Combine(reports, await suspended, ahead).Zip(answers, (node, answer) => node with { IsPgcm = answer.IsPgcm })];
     }
 
     /// <summary>Every pooler configured or registered.</summary>
@@ -38,15 +42,15 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     {
         var registered = await ListOrEmptyAsync(StoreKeys.Poolers, cancellationToken);
         var proxies = await ListOrEmptyAsync(StoreKeys.Proxies, cancellationToken);
-        var known = config.Poolers.ToDictionary(
+        var known = _config.Poolers.ToDictionary(
             p => p.Name,
-            p => (Info: new PoolerInfo { Cluster = config.Name, Name = p.Name, Host = p.Host, Port = p.Port, Node = p.Node.Length > 0 ? p.Node : null, Keeper = p.Keeper.ToString() }, Configured: true),
+            p => (Info: new PoolerInfo { Cluster = _config.Name, Name = p.Name, Host = p.Host, Port = p.Port, Node = p.Node.Length > 0 ? p.Node : null, Keeper = p.Keeper.ToString() }, Configured: true),
             StringComparer.Ordinal);
         foreach (var entry in registered)
         {
             if (PoolerRegistration.FromJson(entry.Value) is { } pooler)
             {
-                known[pooler.Name] = (pooler with { Cluster = config.Name }, known.ContainsKey(pooler.Name));
+                known[pooler.Name] = (pooler with { Cluster = _config.Name }, known.ContainsKey(pooler.Name));
             }
         }
 
@@ -58,16 +62,16 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     /// <summary>The whole cluster.</summary>
     public async Task<ClusterView> ObserveAsync(CancellationToken cancellationToken)
     {
-        var health = store.GetHealthAsync(cancellationToken);
+        var health = _store.GetHealthAsync(cancellationToken);
         var nodes = ObserveNodesAsync(cancellationToken);
         var poolers = ObservePoolersAsync(cancellationToken);
         await Task.WhenAll(health, nodes, poolers);
         var view = new ClusterView
         {
-            Cluster = config.Name,
-            Manager = config.Manager,
-            SynchronousMode = config.Synchronous.Mode,
-            ExternalSlots = [.. config.Rejoin.ExternalSlots],
+            Cluster = _config.Name,
+            Manager = cluster.Manager,
+            SynchronousMode = _config.Synchronous.Mode,
+            ExternalSlots = [.. _config.Rejoin.ExternalSlots],
             Store = await health,
             Nodes = await nodes,
             Poolers = await poolers,
@@ -77,7 +81,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
             return view;
         }
 
-        var state = await ClusterState.ReadAsync(store, config, cancellationToken);
+        var state = await ClusterState.ReadAsync(_store, _config, cancellationToken);
         view = view with
         {
             PublishedPrimary = state.Published,
@@ -90,7 +94,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
         };
         if (!view.RunningPrimaries.Any() && view.PublishedPrimary is { } entry && PrimaryAddress.TryParse(entry.Value, out var address))
         {
-            view = view with { PublishedPrimaryAnswers = await peers.PostgresAnswersAsync(address.Host, address.Port, cancellationToken) };
+            view = view with { PublishedPrimaryAnswers = await _peers.PostgresAnswersAsync(address.Host, address.Port, cancellationToken) };
         }
 
         return view;
@@ -102,7 +106,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
 
     /// <summary>Adds those facts to a view.</summary>
     public Task<ClusterView> InspectForFailoverAsync(ClusterView view, FailoverRequest request, CancellationToken cancellationToken) =>
-        _inspector.ForFailoverAsync(view, FailoverChecks.Assess(view, request, config.Failover).To, cancellationToken);
+        _inspector.ForFailoverAsync(view, cluster.Manager.AssessFailover(view, request, _config.Failover).To, cancellationToken);
 
     /// <summary>The whole cluster, with the expensive facts that the plan of a restart needs.</summary>
     public async Task<ClusterView> ObserveForRestartAsync(CancellationToken cancellationToken) =>
@@ -144,7 +148,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
             return new NodeObservation(
                 new ClusterNode
                 {
-                    Cluster = config.Name,
+                    Cluster = _config.Name,
                     Name = a.Node.Name,
                     Host = a.Node.Host,
                     Port = a.Node.Port,
@@ -166,14 +170,16 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
                     SystemIdentifier = server?.SystemIdentifier,
                     Agent = a.Node.Agent.ToString(),
                     AgentVersion = a.Report?.AgentVersion,
-                    Evidence = a.Report?.Pacemaker is { } pacemaker ? $"{server?.Evidence}; Pacemaker: {pacemaker.Error ?? pacemaker.Of(a.Node.Name)?.Evidence ?? "does not have this node"}" : server?.Evidence ?? a.Error,
+                    Evidence = a.Report?.Manager is { } manager
+                        ? $"{server?.Evidence}; {manager.Describe(a.Node.Name)}"
+                        : server?.Evidence ?? a.Error,
                 },
                 server)
             {
                 IsAhead = isAhead,
                 Address = a.Report?.Address,
                 CannotLead = a.Report?.CannotLead,
-                Pacemaker = a.Report?.Pacemaker,
+                Manager = a.Report?.Manager,
             };
         })];
     }
@@ -183,7 +189,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     {
         try
         {
-            return await WithinAsync(ct => NodeSuspensions.ReadAsync(store, ct), cancellationToken);
+            return await WithinAsync(ct => NodeSuspensions.ReadAsync(_store, ct), cancellationToken);
         }
         catch (PgClusterException)
         {
@@ -196,7 +202,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     {
         try
         {
-            return await WithinAsync(store.GetLastLeaderAsync, cancellationToken);
+            return await WithinAsync(_store.GetLastLeaderAsync, cancellationToken);
         }
         catch (PgClusterException)
         {
@@ -205,13 +211,13 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     }
 
     private string NameOf(string address) =>
-        config.Nodes.FirstOrDefault(n => string.Create(CultureInfo.InvariantCulture, $"{n.Host}:{n.Port}") == address)?.Name ?? address;
+        _config.Nodes.FirstOrDefault(n => string.Create(CultureInfo.InvariantCulture, $"{n.Host}:{n.Port}") == address)?.Name ?? address;
 
     private async Task<(NodeConfig Node, NodeReport? Report, string Error, bool IsPgcm)> AskAsync(NodeConfig node, CancellationToken cancellationToken)
     {
         try
         {
-            return (node, await WithinAsync(peers.Node(node.Name).GetStatusAsync, cancellationToken), "", false);
+            return (node, await WithinAsync(_peers.Node(node.Name).GetStatusAsync, cancellationToken), "", false);
         }
         catch (PgClusterException e)
         {
@@ -223,7 +229,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     {
         try
         {
-            return await WithinAsync(peers.Pooler(pooler.Name, pooler.Keeper).GetAsync, cancellationToken) with { Cluster = config.Name };
+            return await WithinAsync(_peers.Pooler(pooler.Name, pooler.Keeper).GetAsync, cancellationToken) with { Cluster = _config.Name };
         }
         catch (PgClusterException e)
         {
@@ -235,7 +241,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
     {
         try
         {
-            return (await store.ListAsync(prefix, cancellationToken)).Entries;
+            return (await _store.ListAsync(prefix, cancellationToken)).Entries;
         }
         catch (PgClusterException)
         {
@@ -246,7 +252,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
 
     private async Task<T> WithinAsync<T>(Func<CancellationToken, Task<T>> ask, CancellationToken cancellationToken)
     {
-        using var budget = new TimeLimit(config.Failover.HealthCheckTimeout, time, cancellationToken);
+        using var budget = new TimeLimit(_config.Failover.HealthCheckTimeout, cluster.Time, cancellationToken);
         try
         {
             return await ask(budget.Token);
@@ -254,7 +260,7 @@ internal sealed class ClusterObserver(IClusterStore store, IClusterPeers peers, 
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             throw new PgClusterException(Reason.AgentUnreachable, string.Create(
-                CultureInfo.InvariantCulture, $"no answer within {config.Failover.HealthCheckTimeout.TotalSeconds:0.###} s"));
+                CultureInfo.InvariantCulture, $"no answer within {_config.Failover.HealthCheckTimeout.TotalSeconds:0.###} s"));
         }
     }
 }

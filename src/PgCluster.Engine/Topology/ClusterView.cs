@@ -1,7 +1,7 @@
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Switchover;
@@ -13,8 +13,7 @@ internal sealed record ClusterView
 {
     public required string Cluster { get; init; }
 
-    /// <summary>What holds the cluster together.</summary>
-    public ClusterManager Manager { get; init; }
+    public required IClusterManager Manager { get; init; }
 
     /// <summary>synchronous.mode of the observer's configuration.</summary>
     public SynchronousMode SynchronousMode { get; init; } = SynchronousMode.Manual;
@@ -76,10 +75,6 @@ internal sealed record ClusterView
     public string NoPrimaryEvidence =>
         $"no node runs as a primary: {string.Join("; ", Nodes.Select(n => $"{n.Name} is {n.Node.Role} {n.Node.State}{(n.Node.Evidence.Length == 0 ? "" : $", {n.Node.Evidence}")}"))}";
 
-    /// <summary>Pacemaker as the primary's agent sees it, or another one on the side with quorum; null when no agent can say, or it is not the manager.</summary>
-    public PacemakerReport? Pacemaker =>
-        Primary is { Pacemaker: { Error: null } own } ? own : Nodes.Select(n => n.Pacemaker).FirstOrDefault(p => p is { Error: null });
-
     /// <summary>The node the published address belongs to; null when none.</summary>
     public NodeObservation? PublishedNode =>
         PublishedPrimary is { } entry && PrimaryAddress.TryParse(entry.Value, out var address)
@@ -100,8 +95,8 @@ internal sealed record NodeObservation(ClusterNode Node, PostgresStatus? Postgre
     /// <summary>Why it must not lead as it is, as its agent says; null when it may.</summary>
     public string? CannotLead { get; init; }
 
-    /// <summary>What its agent sees of Pacemaker; null when it does not answer, or Pacemaker is not the manager.</summary>
-    public PacemakerReport? Pacemaker { get; init; }
+    /// <summary>What its agent reports about an external manager; null when it does not answer, or there is no such manager.</summary>
+    public IManagerReport? Manager { get; init; }
 
     /// <summary>True for a standby that has more WAL on the primary's timeline than the primary: the primary has lost data.</summary>
     public bool IsAhead { get; init; }

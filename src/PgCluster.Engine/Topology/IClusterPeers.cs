@@ -1,6 +1,5 @@
 using PgCluster.Engine.Daemons;
 using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Pooling;
 
 namespace PgCluster.Engine.Topology;
@@ -11,10 +10,6 @@ internal interface IClusterPeers
     /// <summary>The agent of a node of the configuration.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>
     INodeAgent Node(string name);
-
-    /// <summary>What the agent of a node of the configuration does with Pacemaker.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.NodeNotFound"/>.</exception>
-    IPacemakerAgent Pacemaker(string name);
 
     /// <summary>The keeper of a pooler.</summary>
     /// <param name="keeper">host:port of the process that keeps it.</param>

@@ -1,7 +1,6 @@
 using PgCluster.Engine.Daemons;
 using PgCluster.Engine.Membership;
 using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Rejoin;
 using PgCluster.Engine.Topology;
@@ -15,8 +14,6 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
     private volatile bool _promoted;
 
     public INodeAgent Node(string name) => new Agent(inner.Node(name), this);
-
-    public IPacemakerAgent Pacemaker(string name) => inner.Pacemaker(name);
 
     public IPoolerAgent Pooler(string name, string keeper) => new Keeper(inner.Pooler(name, keeper), this);
 

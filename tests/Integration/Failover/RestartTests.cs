@@ -2,9 +2,9 @@ using System.Globalization;
 using Npgsql;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Native;
 using PgCluster.Engine.Topology;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -118,7 +118,7 @@ public sealed class RestartTests(FastLeaderLab lab)
             var config = ClusterConfiguration.Load(
                 lab.Info.ConfigFile, new Dictionary<string, string> { ["failover.pause_timeout"] = "2s", ["failover.migrate_timeout"] = "4s" }).Config;
             var request = new FailoverRequest { Actor = "it" };
-            var operation = FailoverOperation.For(new(lab.Store, lab.Peers, config, TimeProvider.System), request);
+            var operation = FailoverOperation.For(new(lab.Store, lab.Peers, config, TimeProvider.System, NativeManager.Instance), request);
             await operation.PlanAsync(Token);
             var report = await operation.RunAsync(null, Token);
 
@@ -151,7 +151,7 @@ public sealed class RestartTests(FastLeaderLab lab)
         await lab.WaitUntilSoundAsync();
         var timeout = TimeSpan.FromSeconds(8);
         var config = lab.Config with { Failover = lab.Config.Failover with { MigrateTimeout = timeout } };
-        var operation = FailoverOperation.For(new(lab.Store, lab.Peers, config, TimeProvider.System), new FailoverRequest { Actor = "it" });
+        var operation = FailoverOperation.For(new(lab.Store, lab.Peers, config, TimeProvider.System, NativeManager.Instance), new FailoverRequest { Actor = "it" });
         await operation.PlanAsync(Token);
         var checkpointer = Adapters.Process.ProcessTree.ChildrenTitled(lab.Postmaster(operation.Plan.From!).Pid, "checkpointer").Single();
 

@@ -3,6 +3,7 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Engine.Failover;
+using PgCluster.Engine.Native;
 using PgCluster.Tests.Integration.Fixtures;
 using Process = System.Diagnostics.Process;
 
@@ -45,7 +46,7 @@ public sealed class SlowReaderTests(ClusterLab lab)
     {
         var config = ClusterConfiguration.Load(
             lab.Info.ConfigFile, new Dictionary<string, string> { ["failover.pause_timeout"] = "3s", ["failover.migrate_timeout"] = "5s" }).Config;
-        var operation = FailoverOperation.For(new(lab.Store, lab.Peers, config, TimeProvider.System), new FailoverRequest { Actor = "it" });
+        var operation = FailoverOperation.For(new(lab.Store, lab.Peers, config, TimeProvider.System, NativeManager.Instance), new FailoverRequest { Actor = "it" });
         await operation.PlanAsync(Token);
         var received = Directory.CreateTempSubdirectory("pgcluster-received-");
         using var receiver = Process.Start(

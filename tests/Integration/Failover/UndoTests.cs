@@ -1,7 +1,7 @@
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
+using PgCluster.Engine.Native;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;
@@ -173,7 +173,7 @@ public sealed class UndoTests(ClusterLab lab)
     {
         var config = ClusterConfiguration.Load(lab.Info.ConfigFile, options.ToDictionary(o => o.Path, o => o.Value)).Config;
         var request = new FailoverRequest { Actor = "it" };
-        var operation = FailoverOperation.For(new(lab.Store, peers, config, TimeProvider.System), request);
+        var operation = FailoverOperation.For(new(lab.Store, peers, config, TimeProvider.System, NativeManager.Instance), request);
         var plan = await operation.PlanAsync(Token);
         Assert.Null(plan.Refusal);
         return await operation.RunAsync(null, Token);

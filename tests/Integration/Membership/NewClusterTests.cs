@@ -1,6 +1,7 @@
 using System.Runtime.Versioning;
 using Npgsql;
 using PgCluster.Engine.Membership;
+using PgCluster.Engine.Native;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 using PgCluster.Tests.Integration.Failover;
@@ -88,7 +89,7 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
 
     private async Task LeavesNothingBehindAsync(string call, bool carriedOut)
     {
-        var operation = new InitializeOperation(new(lab.Store, new FaultyPeers(lab.Peers, call, carriedOut), lab.Config, TimeProvider.System), Request);
+        var operation = new InitializeOperation(new(lab.Store, new FaultyPeers(lab.Peers, call, carriedOut), lab.Config, TimeProvider.System, NativeManager.Instance), Request);
         await operation.PlanAsync(Token);
         var report = await operation.RunAsync(null, Token);
 

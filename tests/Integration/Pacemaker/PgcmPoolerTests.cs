@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using PgCluster.Adapters.Pacemaker;
 using PgCluster.Adapters.Peers;
 using PgCluster.Agent.Grpc;
 using PgCluster.Agent.Services;
@@ -88,7 +89,7 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
         {
             Assert.True((await keeper.GetAsync(Token)).IsPgcm);
             Assert.Equal(Reason.ForeignAgent, (await Assert.ThrowsAsync<PgClusterException>(() => peers.Node("pg01").GetStatusAsync(Token))).Reason);
-            Assert.Equal(Reason.ForeignAgent, (await Assert.ThrowsAsync<PgClusterException>(() => peers.Pacemaker("pg01").ClearMoveAsync(Token))).Reason);
+            Assert.Equal(Reason.ForeignAgent, (await Assert.ThrowsAsync<PgClusterException>(() => new GrpcPacemakerAgent(peers.Agent("pg01")).ClearMoveAsync(Token))).Reason);
         }
 
         // Each look asks for ours first; an order between looks loses no time with that.
@@ -121,7 +122,7 @@ public sealed class PgcmPoolerTests(PostgresInstance postgres)
         foreach (var config in new[] { plain, plain with { Tls = Tls(certificates) } })
         {
             using var peers = new GrpcClusterPeers(config, TimeProvider.System);
-            Assert.Equal(Reason.AgentUnreachable, (await Assert.ThrowsAsync<PgClusterException>(() => peers.Pacemaker("pg01").ClearMoveAsync(Token))).Reason);
+            Assert.Equal(Reason.AgentUnreachable, (await Assert.ThrowsAsync<PgClusterException>(() => new GrpcPacemakerAgent(peers.Agent("pg01")).ClearMoveAsync(Token))).Reason);
         }
 
         Assert.Empty(agent.Calls);

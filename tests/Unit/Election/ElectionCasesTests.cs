@@ -1,7 +1,7 @@
+using System.Globalization;
 using NSubstitute;
 using NSubstitute.ExceptionExtensions;
 using PgCluster.Engine.Configuration;
-using System.Globalization;
 using PgCluster.Engine.Election;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
@@ -119,7 +119,7 @@ public sealed class ElectionCasesTests
         peers.Node("g1").Returns(silent);
         store.ListAsync(Arg.Any<string>(), Arg.Any<CancellationToken>()).Returns(new StoreRange([], 1));
 
-        var nodes = await new ClusterObserver(store, peers, config, TimeProvider.System).ObserveNodesAsync(TestContext.Current.CancellationToken);
+        var nodes = await new ClusterObserver(Scopes.Of(store, peers, config)).ObserveNodesAsync(TestContext.Current.CancellationToken);
 
         Assert.Equal([("p", NodeRole.Primary, NodeState.Running), ("g1", NodeRole.Unknown, NodeState.Unreachable)], nodes.Select(n => (n.Name, n.Node.Role, n.Node.State)));
         Assert.Equal("no route", nodes[1].Node.Evidence);

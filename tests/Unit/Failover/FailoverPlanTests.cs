@@ -1,5 +1,6 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
+using PgCluster.Engine.Native;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Store;
@@ -355,6 +356,7 @@ public sealed class FailoverPlanTests
             new ProxyReport(name, 1, "127.0.0.1:5501", null, "0.1.0"), true);
         return new ClusterView
         {
+            Manager = NativeManager.Instance,
             Cluster = "test",
             Store = new StoreHealth(true, 10, [new StoreEndpointHealth("http://127.0.0.1:2379", true, true, "3.4", "")]),
             PublishedPrimary = new StoreEntry("/master", "127.0.0.1:5501", 1, 1, 1),

@@ -250,7 +250,7 @@ public sealed class FailoverRunTests : IDisposable
     {
         Put(StoreKeys.Leader, new LeaderRecord("pg01", 1, "term").ToJson());
         var request = new RestartRequest { Nodes = [node] };
-        var operation = new RestartOperation(new(_store, _peers, _config, TimeProvider.System), request);
+        var operation = new RestartOperation(Scopes.Of(_store, _peers, _config), request);
         var plan = await operation.PlanAsync(Token);
         Register("new");
 
@@ -262,7 +262,7 @@ public sealed class FailoverRunTests : IDisposable
 
     private async Task<OperationReport> RunAsync(FailoverRequest request, Action? meanwhile = null)
     {
-        var operation = FailoverOperation.For(new(_store, _peers, _config, TimeProvider.System), request);
+        var operation = FailoverOperation.For(Scopes.Of(_store, _peers, _config), request);
         var plan = await operation.PlanAsync(Token);
         Assert.Null(plan.Refusal);
         meanwhile?.Invoke();

@@ -1,6 +1,7 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Native;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Store;
@@ -16,6 +17,7 @@ public sealed class CheckupTests
 
     private static readonly ClusterView View = new()
     {
+        Manager = NativeManager.Instance,
         Cluster = "c",
         Store = new StoreHealth(true, 5, [new("http://a", true, true, "3.5", ""), new("http://b", true, false, "3.5", "")]),
         PublishedPrimary = new StoreEntry("/p", "pg01", 1, 1, 1),

@@ -1,6 +1,6 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
+using PgCluster.Engine.Native;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Topology;
 using PgCluster.Tests.Unit.Support;
@@ -42,7 +42,7 @@ public sealed class DurabilityCheckupTests
     [InlineData("pg03", CheckStatus.Warning)]
     public void A_failover_plan_reports_the_gaps_of_its_target(string target, CheckStatus expected)
     {
-        var plan = FailoverChecks.Assess(Unsafe, new FailoverRequest { Target = target }, new FailoverConfig());
+        var plan = NativeFailoverChecks.Assess(Unsafe, new FailoverRequest { Target = target }, new FailoverConfig());
         Assert.Equal(expected, plan.Checks.Single(c => c.Name == "CommitDurability").Status);
     }
 }

@@ -1,6 +1,6 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
+using PgCluster.Engine.Native;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Restart;
 using PgCluster.Engine.Topology;
@@ -44,7 +44,7 @@ public sealed class InspectionChecksTests
         bool force, string? suspended, CheckStatus expected)
     {
         var view = With(Misspelt).With("pg03", n => n with { Suspended = suspended });
-        var plan = FailoverChecks.Assess(view, new FailoverRequest { Target = "pg02", Force = force }, new FailoverConfig());
+        var plan = NativeFailoverChecks.Assess(view, new FailoverRequest { Target = "pg02", Force = force }, new FailoverConfig());
         Assert.Equal(expected, plan.Checks.Where(c => c.Name == "ConfigurationFiles").Max(c => c.Status));
     }
 
@@ -79,7 +79,7 @@ public sealed class InspectionChecksTests
     public void Facts_of_the_primary_that_were_not_read_do_not_pass()
     {
         var view = SampleView.Sound() with { UnloggedTables = null, BlockersUnknown = "no answer" };
-        var plan = FailoverChecks.Assess(view, new FailoverRequest { BlockerPolicy = BlockerPolicy.Abort }, new FailoverConfig());
+        var plan = NativeFailoverChecks.Assess(view, new FailoverRequest { BlockerPolicy = BlockerPolicy.Abort }, new FailoverConfig());
         Assert.Equal(CheckStatus.Warning, plan.Checks.Single(c => c.Name == "UnloggedTables").Status);
         Assert.Equal(CheckStatus.Failed, plan.Checks.Single(c => c.Name == "PauseBlockers").Status);
     }

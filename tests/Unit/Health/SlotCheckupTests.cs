@@ -1,4 +1,5 @@
 using PgCluster.Engine.Health;
+using PgCluster.Engine.Native;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
@@ -53,6 +54,7 @@ public sealed class SlotCheckupTests
 
     private static ClusterView View(string changed, Func<PostgresStatus, PostgresStatus> change) => new()
     {
+        Manager = NativeManager.Instance,
         Cluster = "c",
         Store = new StoreHealth(true, 5, []),
         Poolers = [],

@@ -63,7 +63,7 @@ public sealed class StandbyLagTests
         peers.Node("pg01").Returns(first);
         first.GetStatusAsync(Token).ReturnsForAnyArgs(Report("pg01", Primary(later)));
         NodeConfig[] nodes = [Node("pg01"), Node("pg02")];
-        var observer = new ClusterObserver(Substitute.For<IClusterStore>(), peers, new ClusterConfig { Name = "c", Nodes = [.. nodes] }, _time);
+        var observer = new ClusterObserver(Scopes.Of(Substitute.For<IClusterStore>(), peers, new ClusterConfig { Name = "c", Nodes = [.. nodes] }, _time));
         (NodeConfig, NodeReport?, string)[] answers = [(nodes[0], Report("pg01", Primary(10)), ""), (nodes[1], Report("pg02", Standby(20)), "")];
 
         var rows = observer.Combine(answers, new Dictionary<string, NodeSuspension>(), await observer.FindAheadAsync(answers, Token));

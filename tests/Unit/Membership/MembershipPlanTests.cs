@@ -1,6 +1,7 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Membership;
+using PgCluster.Engine.Native;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
@@ -125,6 +126,7 @@ public sealed class MembershipPlanTests
 
     private static ClusterView View(string synchronous) => new()
     {
+        Manager = NativeManager.Instance,
         Cluster = "demo",
         Store = new StoreHealth(true, 7, []),
         Leader = new LeaderRecord("pg01", 1, "t"),

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Grpc.Core;
 using NSubstitute;
 using NSubstitute.ExceptionExtensions;
+using PgCluster.Agent.Pacemaker;
 using PgCluster.Agent.Services;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Nodes;
@@ -288,7 +289,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     {
         var held = Put("/master/lock", "");
         var operation = Adapters.Peers.PeerMessages.ToWire(new OperationToken("op1", held.Key, held.CreateRevision));
-        var service = new NodeAgentService(_agent.Commands, new(_store, Substitute.For<IClusterPeers>(), new ClusterConfig { Name = "c" }, TimeProvider.System, "pg01"));
+        var service = new NodeAgentService(_agent.Commands, ClusterManager.Pacemaker, new(_store, Substitute.For<IClusterPeers>(), new ClusterConfig { Name = "c" }, TimeProvider.System, "pg01"));
         var call = Substitute.ForPartsOf<global::Grpc.Core.ServerCallContext>();
         call.UserState["__HttpContext"] = new Microsoft.AspNetCore.Http.DefaultHttpContext();
         Func<Task>[] orders =

@@ -43,7 +43,6 @@ public sealed class PacemakerFailoverRunTests
             _peers.Node(name).Returns(node);
             _agents[name] = Substitute.For<IPacemakerAgent>();
             _agents[name].SimulateMoveAsync(default!, Token).ReturnsForAnyArgs(["Promote pg03"]);
-            _peers.Pacemaker(name).Returns(_agents[name]);
         }
     }
 
@@ -86,7 +85,8 @@ public sealed class PacemakerFailoverRunTests
     private async Task<OperationReport> RunAsync()
     {
         var request = new FailoverRequest();
-        var operation = FailoverOperation.For(new(_store, _peers, _config, TimeProvider.System), request);
+        var manager = new PacemakerManager(name => _agents[name]);
+        var operation = FailoverOperation.For(new(_store, _peers, _config, TimeProvider.System, manager), request);
         var plan = await operation.PlanAsync(Token);
         Assert.Null(plan.Refusal);
         return await operation.RunAsync(null, Token);

@@ -1,7 +1,6 @@
 using NSubstitute;
 using NSubstitute.ExceptionExtensions;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Pacemaker;
@@ -151,23 +150,23 @@ public sealed class PgcmNodesTests
     public async Task The_move_is_asked_of_whichever_agent_is_ours_and_a_refusal_of_ours_stands()
     {
         var (theirs, ours) = (Substitute.For<IPacemakerAgent>(), Substitute.For<IPacemakerAgent>());
-        _peers.Pacemaker(default!).ReturnsForAnyArgs(c => c.ArgAt<string>(0) == "pg02" ? ours : theirs);
+        var agents = new PacemakerAgents(name => name == "pg02" ? ours : theirs, _config);
         theirs.SimulateMoveAsync(default!, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.ForeignAgent, "theirs"));
         ours.SimulateMoveAsync(default!, Token).ReturnsForAnyArgs(["Promote pg03"]);
-        Assert.Equal(["Promote pg03"], await _peers.AnyAsync(_config, "pg03", a => a.SimulateMoveAsync("pg03", Token)));
+        Assert.Equal(["Promote pg03"], await agents.AnyAsync("pg03", a => a.SimulateMoveAsync("pg03", Token)));
 
         ours.SimulateMoveAsync(default!, Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.NoQuorum, "no"));
-        Assert.Equal(Reason.NoQuorum, (await Assert.ThrowsAsync<PgClusterException>(() => _peers.AnyAsync(_config, "pg03", a => a.SimulateMoveAsync("pg03", Token)))).Reason);
+        Assert.Equal(Reason.NoQuorum, (await Assert.ThrowsAsync<PgClusterException>(() => agents.AnyAsync("pg03", a => a.SimulateMoveAsync("pg03", Token)))).Reason);
 
-        _peers.Pacemaker(default!).ReturnsForAnyArgs(theirs);
-        Assert.Equal(Reason.ForeignAgent, (await Assert.ThrowsAsync<PgClusterException>(() => _peers.AnyAsync(_config, "pg03", a => a.SimulateMoveAsync("pg03", Token)))).Reason);
+        agents = new PacemakerAgents(_ => theirs, _config);
+        Assert.Equal(Reason.ForeignAgent, (await Assert.ThrowsAsync<PgClusterException>(() => agents.AnyAsync("pg03", a => a.SimulateMoveAsync("pg03", Token)))).Reason);
     }
 
     [Fact]
     public async Task The_checkup_warns_of_their_agents_and_looks_at_their_servers()
     {
         Script("pg02", "pg03");
-        var view = await new ClusterObserver(_store, _peers, _config, TimeProvider.System).ObserveAsync(Token);
+        var view = await new ClusterObserver(Scopes.Of(_store, _peers, _config)).ObserveAsync(Token);
         var checks = Checkup.Run(new CheckupFacts { Config = _config, View = view });
 
         Assert.Equal(2, checks.Count(c => c is { Name: "AgentOfOurs", Status: CheckStatus.Warning }));
@@ -236,7 +235,7 @@ public sealed class PgcmNodesTests
     private Task<IReadOnlyList<NodeObservation>> ObserveAsync(params string[] theirs)
     {
         Script(theirs);
-        return new ClusterObserver(_store, _peers, _config, TimeProvider.System).ObserveNodesAsync(Token);
+        return new ClusterObserver(Scopes.Of(_store, _peers, _config)).ObserveNodesAsync(Token);
     }
 
     private Task<OperationPlan> AssessAsync(FailoverRequest request, params string[] theirs) => AssessAsync(request, _config, theirs);
@@ -244,7 +243,7 @@ public sealed class PgcmNodesTests
     private async Task<OperationPlan> AssessAsync(FailoverRequest request, ClusterConfig config, params string[] theirs)
     {
         Script(theirs);
-        var view = await new ClusterObserver(_store, _peers, config, TimeProvider.System).ObserveAsync(Token);
+        var view = await new ClusterObserver(Scopes.Of(_store, _peers, config)).ObserveAsync(Token);
         return Plans.Of(view, request, config.Failover);
     }
 }

@@ -1,4 +1,3 @@
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Pacemaker;
 using PgCluster.Engine.Topology;
 using PgCluster.Tests.Unit.Support;
@@ -8,12 +7,12 @@ namespace PgCluster.Tests.Unit.Pacemaker;
 /// <summary>The sound cluster of <see cref="SampleView"/> under Pacemaker, to change in one place: pg01 is the primary and pg03 synchronous.</summary>
 internal static class SamplePacemaker
 {
-    public static ClusterView Sound() => (SampleView.Sound() with { Manager = ClusterManager.Pacemaker, Leader = null }).Seen(p => p);
+    public static ClusterView Sound() => (SampleView.Sound() with { Manager = Scopes.Manager(ClusterManager.Pacemaker), Leader = null }).Seen(p => p);
 
     /// <summary>The same with every agent seeing Pacemaker otherwise.</summary>
     public static ClusterView Seen(this ClusterView view, Func<PacemakerReport, PacemakerReport> change) => view with
     {
-        Nodes = [.. view.Nodes.Select(n => n with { Pacemaker = change(n.Pacemaker ?? Report()) })],
+        Nodes = [.. view.Nodes.Select(n => n with { Manager = change(n.Pacemaker ?? Report()) })],
     };
 
     private static PacemakerReport Report() => new()

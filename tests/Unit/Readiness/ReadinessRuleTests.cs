@@ -1,4 +1,3 @@
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Pacemaker;
@@ -38,7 +37,7 @@ public sealed class ReadinessRuleTests
     [MemberData(nameof(Lacks))]
     internal void A_node_lacks(string what, ClusterView view, string node, string expected)
     {
-        var look = new ReadinessSnapshot(ClusterManager.Native, view, Healthy("pg01", "pg02", "pg03"));
+        var look = new ReadinessSnapshot(view, Healthy("pg01", "pg02", "pg03"));
 
         Assert.Equal((what, expected), (what, string.Join(", and ", ReadinessRule.Judge(look, node, NodeCondition.Ready).Missing)));
         Assert.Equal((what, expected), (what, string.Join(", and ", ReadinessRule.Judge(look, node, NodeCondition.InRole).Missing)));
@@ -48,7 +47,7 @@ public sealed class ReadinessRuleTests
     public void A_node_that_is_ready_is_in_service_and_well_by_the_observers_word()
     {
         var view = Sound.With("pg02", n => n with { Suspended = "suspended by it@here: a new disk" });
-        var look = new ReadinessSnapshot(ClusterManager.Native, view, Healthy("pg01", "pg03"));
+        var look = new ReadinessSnapshot(view, Healthy("pg01", "pg03"));
 
         var readiness = ReadinessRule.Judge(look, "pg02", NodeCondition.Ready);
 
@@ -61,14 +60,14 @@ public sealed class ReadinessRuleTests
     [Fact]
     public void What_follows_from_something_else_is_not_said()
     {
-        Assert.Single(ReadinessRule.Judge(new ReadinessSnapshot(ClusterManager.Native, Sound.Silent("pg02"), Healthy("pg01", "pg03")), "pg02", NodeCondition.Ready).Missing);
-        Assert.Single(ReadinessRule.Judge(new ReadinessSnapshot(ClusterManager.Native, Sound with { Store = new StoreHealth(false, 0, []) }, null), "pg02", NodeCondition.Ready).Missing);
+        Assert.Single(ReadinessRule.Judge(new ReadinessSnapshot(Sound.Silent("pg02"), Healthy("pg01", "pg03")), "pg02", NodeCondition.Ready).Missing);
+        Assert.Single(ReadinessRule.Judge(new ReadinessSnapshot(Sound with { Store = new StoreHealth(false, 0, []) }, null), "pg02", NodeCondition.Ready).Missing);
     }
 
     [Fact]
     public void Where_Pacemaker_decides_whoever_runs_as_the_only_primary_leads()
     {
-        var look = new ReadinessSnapshot(ClusterManager.Pacemaker, Sound with { Leader = null }, Healthy("pg01", "pg02", "pg03"));
+        var look = new ReadinessSnapshot(SamplePacemaker.Sound(), Healthy("pg01", "pg02", "pg03"));
 
         Assert.All(look.View.Nodes, n => Assert.True(ReadinessRule.Judge(look, n.Name, NodeCondition.Ready).IsReady));
     }
@@ -89,7 +88,7 @@ public sealed class ReadinessRuleTests
             Synchronous = pg02 == "HS:sync" ? "pg02" : pg03 == "HS:sync" ? "pg03" : null,
             Members = [.. p.Members.Select(m => m.Name switch { "pg02" => Says(m, pg02), "pg03" => Says(m, pg03), _ => m })],
         });
-        var look = new ReadinessSnapshot(ClusterManager.Pacemaker, view, Healthy("pg01", "pg02", "pg03"));
+        var look = new ReadinessSnapshot(view, Healthy("pg01", "pg02", "pg03"));
 
         Assert.Equal(["", first, second], new[] { "pg01", "pg02", "pg03" }.Select(n => string.Join(", ", ReadinessRule.Judge(look, n, NodeCondition.Ready).Missing)));
         Assert.All(view.Nodes, n => Assert.True(ReadinessRule.Judge(look, n.Name, NodeCondition.InRole).IsReady));

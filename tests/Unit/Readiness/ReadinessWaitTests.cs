@@ -1,4 +1,3 @@
-using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Readiness;
 using PgCluster.Engine.Topology;
 using PgCluster.Tests.Unit.Support;
@@ -119,7 +118,7 @@ public sealed class ReadinessWaitTests
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
     }
 
-    private static ReadinessSnapshot Look(ClusterView view) => new(ClusterManager.Native, view, null);
+    private static ReadinessSnapshot Look(ClusterView view) => new(view, null);
 
     private Task<ClusterView> RunAsync(string[]? names, TimeSpan? timeout = null) =>
         new ReadinessWait(_look, _time).RunAsync(names, NodeCondition.InRole, timeout ?? TimeSpan.FromMinutes(5), _looked.Add, Token);

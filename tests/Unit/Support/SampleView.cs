@@ -1,4 +1,5 @@
 using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Native;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Pooling;
 using PgCluster.Engine.Store;
@@ -11,6 +12,7 @@ internal static class SampleView
 {
     public static ClusterView Sound() => new()
     {
+        Manager = NativeManager.Instance,
         Cluster = "test",
         Store = new StoreHealth(true, 10, [new StoreEndpointHealth("http://127.0.0.1:2379", true, true, "3.4", "")]),
         PublishedPrimary = new StoreEntry("/master", "127.0.0.1:5501", 1, 1, 1),

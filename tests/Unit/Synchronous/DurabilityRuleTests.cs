@@ -1,5 +1,6 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
+using PgCluster.Engine.Native;
 using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Synchronous;
@@ -80,6 +81,7 @@ public sealed class DurabilityRuleTests
 
     private static ClusterView View(string nodes, string list) => new()
     {
+        Manager = NativeManager.Instance,
         Cluster = "c",
         Store = new StoreHealth(true, 1, []),
         Poolers = [],

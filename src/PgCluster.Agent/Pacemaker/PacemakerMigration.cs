@@ -1,7 +1,8 @@
 using Grpc.Core;
+using PgCluster.Agent.Services;
 using PgCluster.Engine.Pacemaker;
 
-namespace PgCluster.Agent.Services;
+namespace PgCluster.Agent.Pacemaker;
 
 /// <summary>The move by Pacemaker, as pgsql-cluster-manager's own agent does it: to the synchronous standby there is, by a constraint that the client has removed when it has seen the address.</summary>
 internal sealed class PacemakerMigration(PacemakerCommands node) : IPgcmMigration

@@ -4,7 +4,7 @@ using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Pacemaker;
 using PgCluster.Protos.V1;
 
-namespace PgCluster.Agent.Services;
+namespace PgCluster.Agent.Pacemaker;
 
 /// <summary>What an agent does with Pacemaker, on the wire.</summary>
 internal sealed class PacemakerAgentService(IPacemakerAgent node) : PacemakerAgent.PacemakerAgentBase

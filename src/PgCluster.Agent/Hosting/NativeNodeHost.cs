@@ -1,0 +1,161 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Adapters.Etcd;
+using PgCluster.Adapters.Postgres;
+using PgCluster.Adapters.Process;
+using PgCluster.Agent.Services;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Membership;
+using PgCluster.Engine.Native;
+using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Operations;
+
+namespace PgCluster.Agent.Hosting;
+
+/// <summary>
+/// A node under the native manager. When the members change, the agent ends its work and begins again in the same process. While its
+/// node is not a member, it waits and does not touch the server.
+/// </summary>
+internal sealed partial class NativeNodeHost(
+    LoadedConfig loaded, string nodeName, EtcdStore store, NodeParts parts, TimeProvider time, ILoggerFactory logs) : INodeHost
+{
+    public Task PrepareAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public async Task<bool> WorkAsync(DaemonHandoff handoff, HandoffAttempt attempt, CancellationToken cancellationToken)
+    {
+        var log = logs.CreateLogger(typeof(SuperviseHost));
+        var members = await ReadMembersAsync(store, log, cancellationToken);
+        var membership = new ClusterMembership(loaded.Config, members);
+        if (membership.Config.Nodes.FirstOrDefault(n => n.Name == membership.Config.NodeNamed(nodeName)) is { } member)
+        {
+            var self = MemberRule.WithOwnPaths(loaded.Config, member, directory => File.Exists(Path.Combine(directory, "PG_VERSION")));
+            if (self != member)
+            {
+                LogOwnPaths(log, member.DataDirectory, member.LogFile, self.DataDirectory, self.LogFile);
+            }
+
+            await parts.UseAsync(membership.Config, self);
+            return await WorkAsync(self, membership, handoff, attempt, cancellationToken);
+        }
+
+        await handoff.ReadyAsync(cancellationToken);
+        if (members.Records.GetValueOrDefault(nodeName) is { Removed: true } record)
+        {
+            LogRemoved(log, nodeName, record.By ?? "somebody");
+            await LeaveAsync(parts, record.StopServer, log);
+        }
+        else
+        {
+            LogNoMember(log, nodeName, string.Join(", ", membership.Config.Nodes.Select(n => n.Name)));
+        }
+
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, attempt.Asked);
+        await MemberWatch.WaitForChangeAsync(store, membership, loaded.Config.Agent.ProbeInterval, time, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return await parts.GiveIfAskedAsync(handoff, attempt, cancellationToken);
+    }
+
+    private static async Task LeaveAsync(NodeParts parts, bool stopServer, ILogger log)
+    {
+        try
+        {
+            await parts.LeaveAsync(stopServer);
+        }
+        catch (PgClusterException e)
+        {
+            LogNotStopped(log, e.Message);
+        }
+    }
+
+    private async Task<bool> WorkAsync(
+        NodeConfig self, ClusterMembership membership, DaemonHandoff handoff, HandoffAttempt attempt, CancellationToken cancellationToken)
+    {
+        var config = membership.Config;
+        await using var services = new NodeServices(self, config, store, parts, handoff, time, logs);
+        await using var node = new NodeSupervisor(
+            self, membership, parts.Server, new DataDirectory(self.Name, self.DataDirectory), store, services.Peers, services.Consensus, parts.Guard,
+            time, logs.CreateLogger<NodeSupervisor>(), ProductVersion.Text, Environment.MachineName, RoleHookProgram.Of(config.Roles, time));
+        var cluster = new ClusterScope(store, services.Peers, config, time, NativeManager.Instance);
+        var handover = new StopHandover(self.Name, cluster, logs.CreateLogger<StopHandover>());
+        var agentStop = new AgentStop(config, node, handover, time, logs.CreateLogger<AgentStop>());
+        var listening = services.ListenAsync(node, new FailoverMigration(cluster), loaded);
+        await handoff.PrepareAsync(() => Task.WhenAll(listening, node.LookAsync(cancellationToken)));
+        await services.InheritAsync(cancellationToken);
+        node.GoOnFrom(parts.Memory);
+
+        using var stop = new CancellationTokenSource();
+        var working = services.RunAsync(node, attempt, stop, handover.EndAsync);
+        var changed = membership.Changed.ContinueWith(_ => stop.CancelAsync(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+        var ending = StopWhenAskedAsync(agentStop, stop, cancellationToken);
+        await working.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await stop.CancelAsync();
+        await Task.WhenAll(ending, membership.Changed.IsCompleted ? changed : Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await agentStop.StopServerAsync();
+        await working;
+        parts.Memory = node.Memory;
+        if (!attempt.Asked.IsCancellationRequested)
+        {
+            return false;
+        }
+
+        // A leader renews its lease until its next agent does: that one may need seconds for its first round.
+        node.AwaitRelief();
+        if (!await parts.GiveIfAskedAsync(handoff, attempt, cancellationToken))
+        {
+            return false;
+        }
+
+        await node.UntilRelievedAsync();
+        return true;
+    }
+
+    /// <summary>Ends the work when the process is asked to: after its handover, which needs the agent at work.</summary>
+    private static async Task StopWhenAskedAsync(AgentStop agentStop, CancellationTokenSource stop, CancellationToken asked)
+    {
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(asked, stop.Token);
+        await Task.Delay(Timeout.InfiniteTimeSpan, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!stop.IsCancellationRequested)
+        {
+            try
+            {
+                await agentStop.HandOverAsync(stop.Token);
+            }
+            finally
+            {
+                // Whatever becomes of it: who is asked to stop stops.
+                await stop.CancelAsync();
+            }
+        }
+    }
+
+    /// <summary>What stands in the store. One that does not answer keeps nobody from serving: the agent sees to it that nothing is done by what it could not read.</summary>
+    private static async Task<Members> ReadMembersAsync(EtcdStore store, ILogger log, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await Members.ReadAsync(store, cancellationToken);
+        }
+        catch (PgClusterException e)
+        {
+            LogNotRead(log, e.Message);
+            return Members.Unread;
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            return Members.Unread;
+        }
+    }
+
+    [LoggerMessage(5001, LogLevel.Warning, "{Node} was removed from the cluster by {By}: its server is left alone until it is added again")]
+    private static partial void LogRemoved(ILogger logger, string node, string by);
+
+    [LoggerMessage(5002, LogLevel.Warning, "No node is named {Node}, there are {Nodes}: waiting until it is added (Add-PgClusterNode)")]
+    private static partial void LogNoMember(ILogger logger, string node, string nodes);
+
+    [LoggerMessage(5004, LogLevel.Error, "The server could not be stopped: {Error}")]
+    private static partial void LogNotStopped(ILogger logger, string error);
+
+    [LoggerMessage(5003, LogLevel.Warning, "The cluster's nodes are those of the file until etcd answers: {Error}")]
+    private static partial void LogNotRead(ILogger logger, string error);
+
+    [LoggerMessage(5005, LogLevel.Warning, "etcd names data_directory '{Data}' and log_file '{Log}'; this agent takes '{OwnData}' and '{OwnLog}'. To change them, change its configuration file")]
+    private static partial void LogOwnPaths(ILogger logger, string data, string log, string ownData, string ownLog);
+}

@@ -1,0 +1,57 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Failover;
+using PgCluster.Engine.Health;
+using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Topology;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>
+/// What decides which server is the primary, as observations, checks and operations use it. Methods that take a view are pure.
+/// A difference between managers that needs no code of its own is a <see cref="ManagerCapability"/>.
+/// </summary>
+internal interface IClusterManager
+{
+    /// <summary>The value of cluster.manager; in messages, the manager's name.</summary>
+    ClusterManager Kind { get; }
+
+    /// <summary>The command that shows why no node is promoted.</summary>
+    string PromotionDiagnosis { get; }
+
+    bool Has(ManagerCapability capability) => Kind.Has(capability);
+
+    /// <summary>Every node of the configuration. A node that does not answer is a row with a state, not an error.</summary>
+    Task<IReadOnlyList<NodeObservation>> ObserveNodesAsync(ClusterScope cluster, CancellationToken cancellationToken);
+
+    /// <summary>The node that the manager has chosen as the primary; null when there is none, or it is unknown.</summary>
+    string? LeaderOf(ClusterView view);
+
+    /// <summary>The checks, candidates and target of a failover: a plan without steps.</summary>
+    OperationPlan AssessFailover(ClusterView view, FailoverRequest request, FailoverConfig options);
+
+    FailoverOperation CreateFailover(ClusterScope cluster, FailoverRequest request);
+
+    /// <summary>The checks of Test-PgCluster that say whether the manager would replace a lost primary.</summary>
+    IEnumerable<PreflightCheck> Check(CheckupFacts facts);
+
+    /// <summary>The checks that say whether the manager would let a node be repaired.</summary>
+    IEnumerable<PreflightCheck> CheckRepair(ClusterView view, string node);
+
+    /// <summary>Why the manager does not yet regard a node in its correct role as ready; null when it does.</summary>
+    string? WhyNotReady(ClusterView view, NodeObservation node);
+
+    /// <summary>Returns when a suspension that is recorded in etcd is in effect.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.StepTimeout"/>: the suspension stays recorded.</exception>
+    Task UntilSuspendedAsync(ClusterScope cluster, ClusterSuspension suspension, CancellationToken cancellationToken);
+
+    /// <summary>Calls <paramref name="end"/>, which deletes the suspension, and returns its result when the manager has resumed.</summary>
+    Task<ClusterSuspension?> ResumeAsync(ClusterScope cluster, Func<Task<ClusterSuspension?>> end, CancellationToken cancellationToken);
+
+    /// <summary>The last step of taking a node out of service; null when the manager needs none.</summary>
+    ManagerStep? SuspendNodeStep(ClusterScope cluster, string node);
+}
+
+/// <summary>A step that a manager adds to an operation.</summary>
+/// <param name="RunAsync">Takes the operation's token and the name of the primary, and returns the step's detail.</param>
+internal sealed record ManagerStep(
+    string Name, string Text, TimeSpan Timeout, Func<OperationToken, string, CancellationToken, Task<string>> RunAsync);
