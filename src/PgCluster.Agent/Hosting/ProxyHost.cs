@@ -5,6 +5,7 @@ using PgCluster.Agent.Services;
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Store;
 using PgCluster.Engine.Topology;
 using PgCluster.Protos.V1;
 

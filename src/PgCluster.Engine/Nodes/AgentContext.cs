@@ -11,7 +11,7 @@ internal abstract class AgentContext(
     NodeConfig self, ClusterConfig config, IPostgresServer server, IClusterStore store, TimeProvider time, ILogger logger, string version, string machine) : IDisposable
 {
     private readonly SemaphoreSlim _gate = new(1, 1);
-    private readonly SemaphoreSlim _wake = new(0, 1);
+    private volatile TaskCompletionSource _wake = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private (long At, TimeSpan For) _putOff;
     private string? _versionWarning;
 
@@ -114,26 +114,19 @@ internal abstract class AgentContext(
     public void PutRoundsOff(TimeSpan length) => _putOff = (time.GetTimestamp(), length);
 
     /// <summary>Makes the next round come at once.</summary>
-    public void Wake()
+    public void Wake() => _wake.TrySetResult();
+
+    /// <summary>Returns after <see cref="Wake"/>, or after that time. One caller at a time.</summary>
+    public async Task WaitAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
-        try
-        {
-            _wake.Release();
-        }
-        catch (SemaphoreFullException)
-        {
-            // A round is due already; it will see this change too.
-        }
+        using var timer = time.CreateTimer(_ => Wake(), null, timeout, Timeout.InfiniteTimeSpan);
+        await _wake.Task.WaitAsync(cancellationToken);
+
+        // A Wake before this line is not lost: the round that follows sees its cause.
+        _wake = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 
-    /// <summary>Returns after <see cref="Wake"/>, or after that time.</summary>
-    public Task WaitAsync(TimeSpan time, CancellationToken cancellationToken) => _wake.WaitAsync(time, cancellationToken);
-
-    public void Dispose()
-    {
-        _gate.Dispose();
-        _wake.Dispose();
-    }
+    public void Dispose() => _gate.Dispose();
 
     private static string PlaceOf(string machine, NodeConfig node) => $"{machine}:{node.DataDirectory}";
 

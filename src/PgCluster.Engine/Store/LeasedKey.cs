@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
-using PgCluster.Engine.Store;
 
-namespace PgCluster.Agent.Services;
+namespace PgCluster.Engine.Store;
 
 /// <summary>Keeps one key in the store for as long as this process lives: under a lease, written again when its value changes or the lease was lost.</summary>
 internal sealed partial class LeasedKey(IClusterStore store, string key, TimeSpan timeToLive, TimeSpan retry, TimeProvider time, ILogger logger)
