@@ -42,8 +42,8 @@ internal sealed class Site
             },
             TimeProvider.System,
             NullLogger<LocalPostgresServer>.Instance);
-        await postgres.StopAsync(ShutdownMode.Fast, cancellationToken);
-        await postgres.StartAsync(cancellationToken);
+        await postgres.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
+        await postgres.Process.StartAsync(cancellationToken);
         return site;
     }
 

@@ -169,7 +169,7 @@ internal sealed partial class ClusterConnection
         return asked.Where(a => a.Offset is not null).ToDictionary(a => a.Name, a => a.Offset!.Value, StringComparer.Ordinal);
     }
 
-    private static async Task<IReadOnlyDictionary<string, ServerSettings>> ReadSettingsAsync(ClusterSite site, CancellationToken cancellationToken)
+    private static async Task<IReadOnlyDictionary<string, ObservedSettings>> ReadSettingsAsync(ClusterSite site, CancellationToken cancellationToken)
     {
         var asked = await Task.WhenAll(site.Config.Nodes.Select(async node =>
             (node.Name, Settings: await OrNullAsync(site.Servers.ReadSettingsAsync(node, site.Config.Postgres.ConnectTimeout, cancellationToken)))));

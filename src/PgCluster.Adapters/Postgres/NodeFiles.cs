@@ -23,7 +23,7 @@ internal static class NodeFiles
     internal static IReadOnlyList<string> Find(string dataDirectory)
     {
         var found = TopLevel(dataDirectory).ToHashSet(StringComparer.Ordinal);
-        foreach (var file in new[] { "postgresql.conf", PostgresAutoConf.FileName })
+        foreach (var file in new[] { "postgresql.conf", ServerSettings.FileName })
         {
             AddIncluded(dataDirectory, Path.Combine(dataDirectory, file), found, 0);
         }

@@ -8,11 +8,13 @@ namespace PgCluster.Adapters.Postgres;
 /// </summary>
 internal sealed class PostgresAutoConf
 {
-    internal const string FileName = "postgresql.auto.conf";
-
     private readonly List<string> _lines;
+    private readonly List<string> _changed = [];
 
     private PostgresAutoConf(List<string> lines) => _lines = lines;
+
+    /// <summary>The settings that were set or removed since the text was parsed.</summary>
+    internal IReadOnlyList<string> Changed => _changed;
 
     internal static PostgresAutoConf Parse(string text)
     {
@@ -46,6 +48,7 @@ internal sealed class PostgresAutoConf
             return false;
         }
 
+        _changed.Add(name);
         var line = Line(name, value);
         var last = _lines.FindLastIndex(existing => IsSetting(existing, name));
         if (last < 0)
@@ -68,7 +71,7 @@ internal sealed class PostgresAutoConf
     }
 
     /// <summary>Takes a setting out. False when it was not there.</summary>
-    internal bool Remove(string name) => _lines.RemoveAll(line => IsSetting(line, name)) > 0;
+    internal bool Remove(string name) => RemoveLines(name, line => IsSetting(line, name));
 
     /// <summary>Adds a line that wins over the setting's other lines, which stay. False when it does so already.</summary>
     internal bool Override(string name, string value)
@@ -78,18 +81,30 @@ internal sealed class PostgresAutoConf
             return false;
         }
 
+        _changed.Add(name);
         RemoveOverride(name, value);
         _lines.Add(Line(name, value));
         return true;
     }
 
     /// <summary>Takes out the line of <see cref="Override"/>. False when it was not there.</summary>
-    internal bool RemoveOverride(string name, string value) => _lines.RemoveAll(line => IsSetting(line, name, value)) > 0;
+    internal bool RemoveOverride(string name, string value) => RemoveLines(name, line => IsSetting(line, name, value));
 
     /// <summary>True when any line has this value, whether or not it wins.</summary>
     internal bool Has(string name, string value) => _lines.Exists(line => IsSetting(line, name, value));
 
     public override string ToString() => _lines.Count == 0 ? "" : string.Join('\n', _lines) + "\n";
+
+    private bool RemoveLines(string name, Predicate<string> match)
+    {
+        if (_lines.RemoveAll(match) == 0)
+        {
+            return false;
+        }
+
+        _changed.Add(name);
+        return true;
+    }
 
     private static string Line(string name, string value) =>
         $"{name} = '{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'";

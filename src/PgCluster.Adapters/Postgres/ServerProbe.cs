@@ -67,12 +67,12 @@ internal sealed class ServerProbe(ClusterConfig config, TimeProvider time) : ISe
         ServerLook Look(ServerAnswer answer) => new(node.Name, answer, TimeSpan.Zero, TimeSpan.Zero);
     }
 
-    public async Task<ServerSettings> ReadSettingsAsync(NodeConfig node, TimeSpan budget, CancellationToken cancellationToken)
+    public async Task<ObservedSettings> ReadSettingsAsync(NodeConfig node, TimeSpan budget, CancellationToken cancellationToken)
     {
         try
         {
             var words = (await Server(node).ScalarAsync(SettingsSql, budget, cancellationToken) ?? "").Split(' ');
-            return new ServerSettings(words[0] == "on", words[1] == "on", TimeSpan.FromMilliseconds(int.Parse(words[2], CultureInfo.InvariantCulture)))
+            return new ObservedSettings(words[0] == "on", words[1] == "on", TimeSpan.FromMilliseconds(int.Parse(words[2], CultureInfo.InvariantCulture)))
             {
                 StandbyDelay = int.Parse(words[3], CultureInfo.InvariantCulture) is >= 0 and var delay ? TimeSpan.FromMilliseconds(delay) : null,
                 FullPageWrites = words[4] == "on",

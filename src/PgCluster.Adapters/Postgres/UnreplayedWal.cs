@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Npgsql;
 
 namespace PgCluster.Adapters.Postgres;
 
@@ -45,4 +46,17 @@ internal sealed class UnreplayedWal(string dataDirectory)
     }
 
     private sealed record Found(int Startup, Lsn End);
+
+    /// <summary>Where the WAL ends that a standby received before its start; null when it has received more since.</summary>
+    internal async Task<Lsn?> FindEndAsync(
+        NpgsqlConnection connection, int timeline, Lsn replayed, CancellationToken cancellationToken)
+    {
+        if (await PostgresConnection.ScalarAsync(connection, $"SELECT ({Sql})::text", cancellationToken) is not { } facts)
+        {
+            return null;
+        }
+
+        using var document = JsonDocument.Parse(facts);
+        return FindEnd(document.RootElement, timeline, replayed, cancellationToken);
+    }
 }

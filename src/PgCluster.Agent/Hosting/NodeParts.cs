@@ -80,7 +80,7 @@ internal sealed class NodeParts(TimeProvider time, ILoggerFactory logs) : IAsync
         {
             if (stopServer && _server is { } server)
             {
-                await server.StopAsync(ShutdownMode.Fast, CancellationToken.None);
+                await server.Process.StopAsync(ShutdownMode.Fast, CancellationToken.None);
             }
         }
         finally

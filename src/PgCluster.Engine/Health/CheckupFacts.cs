@@ -35,7 +35,7 @@ internal sealed record CheckupFacts
     public IReadOnlyDictionary<string, TimeSpan> ClockOffsets { get; init; } = new Dictionary<string, TimeSpan>();
 
     /// <summary>Of each server that let this caller ask, its settings.</summary>
-    public IReadOnlyDictionary<string, ServerSettings> Settings { get; init; } = new Dictionary<string, ServerSettings>();
+    public IReadOnlyDictionary<string, ObservedSettings> Settings { get; init; } = new Dictionary<string, ObservedSettings>();
 
     /// <summary>What this machine finds for <see cref="PoolerAccess.Hosts"/>; no address for a host that it does not know.</summary>
     public IReadOnlyDictionary<string, IReadOnlyList<IPAddress>> Addresses { get; init; } = new Dictionary<string, IReadOnlyList<IPAddress>>();

@@ -12,14 +12,14 @@ internal interface IServerProbe : IAsyncDisposable
 
     /// <summary>Settings of a server that its agent does not tell.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PostgresUnavailable"/>: it does not answer in time, or does not let this caller in.</exception>
-    Task<ServerSettings> ReadSettingsAsync(NodeConfig node, TimeSpan budget, CancellationToken cancellationToken);
+    Task<ObservedSettings> ReadSettingsAsync(NodeConfig node, TimeSpan budget, CancellationToken cancellationToken);
 }
 
 /// <summary>Settings of a server, as it has them in force.</summary>
 /// <param name="WalLogHints">wal_log_hints.</param>
 /// <param name="DataChecksums">data_checksums.</param>
 /// <param name="RetrieveRetry">wal_retrieve_retry_interval: how long a standby waits before it tries its upstream again.</param>
-internal sealed record ServerSettings(bool WalLogHints, bool DataChecksums, TimeSpan RetrieveRetry)
+internal sealed record ObservedSettings(bool WalLogHints, bool DataChecksums, TimeSpan RetrieveRetry)
 {
     /// <summary>max_standby_streaming_delay: how long replay waits for a query that it conflicts with; null for ever.</summary>
     public TimeSpan? StandbyDelay { get; init; } = TimeSpan.Zero;

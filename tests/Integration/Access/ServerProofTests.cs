@@ -74,11 +74,11 @@ public sealed class ServerProofTests : IAsyncDisposable
         var upstream = new UpstreamAddress("pg01", primary.Host, primary.Port);
         var options = await _lab.CreateBackupAsync("pg02", primary);
         var doubting = _lab.Open(options with { Proof = new ServerProof(_others.CopyServerTo(options.DataDirectory).CaFile) });
-        await doubting.FollowAsync(upstream, Token);
+        await doubting.Replication.FollowAsync(upstream, Token);
         await Poll.UntilAsync("it refuses the certificate", () => File.ReadAllText(options.DataDirectory + ".log").Contains("SSL error", StringComparison.Ordinal));
 
         var trusting = _lab.Open(options with { Proof = new ServerProof(Path.Combine(primary.DataDirectory, "ca.crt")) });
-        await trusting.FollowAsync(upstream, Token);
+        await trusting.Replication.FollowAsync(upstream, Token);
         await Poll.UntilAsync("it streams", async () => await PostgresLab.QueryAsync(primary, "SELECT count(*) FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) WHERE ssl") == "1");
     }
 
@@ -107,7 +107,7 @@ public sealed class ServerProofTests : IAsyncDisposable
         _ours.CopyServerTo(options.DataDirectory);
         var file = Path.Combine(options.DataDirectory, "pg_hba.conf");
         await File.WriteAllTextAsync(file, access + await File.ReadAllTextAsync(file, Token), Token);
-        await _lab.Open(options).StartAsync(Token);
+        await _lab.Open(options).Process.StartAsync(Token);
         return options;
     }
 }

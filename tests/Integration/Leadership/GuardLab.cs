@@ -60,7 +60,7 @@ internal sealed class GuardLab : IAsyncDisposable
         }
     }
 
-    public Task StartServerAsync() => _lab.Open(_options).StartAsync(Token);
+    public Task StartServerAsync() => _lab.Open(_options).Process.StartAsync(Token);
 
     /// <summary>The agent's side of the guard; it runs when this returns.</summary>
     public async Task<ProcessGuard> OpenAsync(string runtimeDirectory = "")

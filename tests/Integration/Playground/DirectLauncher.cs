@@ -19,7 +19,7 @@ internal sealed class DirectLauncher : IPlaygroundLauncher
         await Task.WhenAll(run.State.Servers.Select(async server =>
         {
             await using var postgres = ReadyCheck.Open(run, server);
-            await postgres.StartAsync(cancellationToken);
+            await postgres.Process.StartAsync(cancellationToken);
         }));
         if (Then is not null)
         {

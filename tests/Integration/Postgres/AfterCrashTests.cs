@@ -29,15 +29,15 @@ public sealed class AfterCrashTests : IAsyncDisposable
         {
             foreach (var text in new[] { "", new string('\0', 90), string.Create(CultureInfo.InvariantCulture, $"{other.Id}\n{Data}\n") })
             {
-                await _lab["pg01"].StopAsync(ShutdownMode.Fast, Token);
+                await _lab["pg01"].Process.StopAsync(ShutdownMode.Fast, Token);
                 Write(Path.Combine(Data, "postmaster.pid"), text);
                 Write(socketLock, text);
-                await _lab["pg01"].StartAsync(Token);
+                await _lab["pg01"].Process.StartAsync(Token);
             }
 
-            await _lab["pg01"].StopAsync(ShutdownMode.Fast, Token);
+            await _lab["pg01"].Process.StopAsync(ShutdownMode.Fast, Token);
             Write(socketLock, string.Create(CultureInfo.InvariantCulture, $"{other.Id}\n/another/server\n"));
-            await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].StartAsync(Token));
+            await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].Process.StartAsync(Token));
             Assert.True(File.Exists(socketLock));
         }
         finally
@@ -55,14 +55,14 @@ public sealed class AfterCrashTests : IAsyncDisposable
         await File.AppendAllTextAsync(Path.Combine(Data, "postgresql.conf"), "primary_conninfo = 'host=old sslmode=disable keepalives_idle=7'\n", Token);
         var fork = await _lab.DivergeAsync();
         await _lab.QueryAsync("pg01", "SELECT pg_switch_wal(); INSERT INTO t VALUES (1); SELECT pg_switch_wal(); INSERT INTO t VALUES (2)");
-        await _lab["pg01"].KillAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
         var atFork = WalSegment.Name(1, fork.Value / Segment, Segment);
         var content = await File.ReadAllBytesAsync(Path.Combine(Data, "pg_wal", atFork), Token);
         var (older, byKeepCopy) = (Earlier(".discarded-wal-20200101T000000.000Z"), Earlier(".diverged-20200101T000000Z"));
 
         var server = _lab.Reopen("pg01", options => options with { KeepWalLimit = 2 * Segment });
-        var result = clone ? await server.CloneAsync(_lab.Address("pg02"), false, null, Token) : await server.RewindAsync(_lab.Address("pg02"), false, Token);
-        await server.FollowAsync(_lab.Address("pg02"), Token);
+        var result = clone ? await server.StandbySource.CloneAsync(_lab.Address("pg02"), false, null, Token) : await server.StandbySource.RewindAsync(_lab.Address("pg02"), false, Token);
+        await server.Replication.FollowAsync(_lab.Address("pg02"), Token);
         await _lab.CatchesUpAsync("pg01", "pg02", StreamingLab.Content);
 
         Assert.Equal(
@@ -80,13 +80,13 @@ public sealed class AfterCrashTests : IAsyncDisposable
     public async Task A_base_backup_whose_server_dies_before_it_streams_is_an_error()
     {
         await _lab.StartAsync("", "pg01", "pg02");
-        await _lab["pg02"].KillAsync(Token);
+        await _lab["pg02"].Process.KillAsync(Token);
         var server = _lab.Reopen("pg02", options => options with { KeepWalLimit = 1L << 30 });
 
-        var clone = server.CloneAsync(_lab.Address("pg01"), false, async ct =>
+        var clone = server.StandbySource.CloneAsync(_lab.Address("pg01"), false, async ct =>
         {
-            await server.StartAsync(ct);
-            await server.KillAsync(ct);
+            await server.Process.StartAsync(ct);
+            await server.Process.KillAsync(ct);
         }, Token);
         var error = await Assert.ThrowsAsync<PgClusterException>(() => clone.WaitAsync(Fixtures.Poll.Budget, Token));
         Assert.Contains("ended before", error.Message, StringComparison.Ordinal);
@@ -100,9 +100,9 @@ public sealed class AfterCrashTests : IAsyncDisposable
     public async Task A_checkpoint_is_progress_of_a_shutdown_and_the_wait_for_a_frozen_standby_is_not()
     {
         await _lab.StartAsync("", "pg01", "pg02");
-        var before = _lab["pg01"].ReadCheckpointProgress();
+        var before = _lab["pg01"].Process.ReadCheckpointProgress();
         await _lab.QueryAsync("pg01", "CHECKPOINT");
-        Assert.NotEqual(before, _lab["pg01"].ReadCheckpointProgress());
+        Assert.NotEqual(before, _lab["pg01"].Process.ReadCheckpointProgress());
 
         var sender = int.Parse((await _lab.QueryAsync("pg01", "SELECT pid FROM pg_stat_replication"))!, CultureInfo.InvariantCulture);
         ProcessIdentity.Find(sender)!.Value.Signal(UnixSignal.Stop);

@@ -19,7 +19,7 @@ public sealed class CopyPlaceTests : IAsyncDisposable
     {
         foreach (var point in _mounted)
         {
-            await _lab["pg02"].KillAsync(CancellationToken.None);
+            await _lab["pg02"].Process.KillAsync(CancellationToken.None);
             await RunAsync("umount", "--lazy", point);
         }
 
@@ -30,7 +30,7 @@ public sealed class CopyPlaceTests : IAsyncDisposable
     public async Task WAL_and_tablespaces_stay_where_the_node_has_them_and_those_of_another_server_are_not_touched()
     {
         await _lab.StartAsync("", "pg01", "pg02");
-        await _lab["pg02"].StopAsync(ShutdownMode.Fast, Token);
+        await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
         var (theirs, ours, wal) = (MakeDirectory("their=space"), Path.Combine(_lab.Root, "our space"), Path.Combine(_lab.Root, "wal"));
         await _lab.QueryAsync("pg01", $"CREATE TABLESPACE fast LOCATION '{theirs}'");
         await _lab.QueryAsync("pg01", "CREATE TABLE t TABLESPACE fast AS SELECT generate_series(1, 1000) AS id");
@@ -48,7 +48,7 @@ public sealed class CopyPlaceTests : IAsyncDisposable
 
         await CloneAsync();
         Assert.False(File.Exists(Path.Combine(wal, "00000009.history")));
-        await _lab["pg02"].KillAsync(Token);
+        await _lab["pg02"].Process.KillAsync(Token);
         var kept = (await CloneAsync(keepOld: true)).KeptDirectory!;
 
         Assert.All(strangers, directory => Assert.True(Directory.Exists(directory)));
@@ -69,7 +69,7 @@ public sealed class CopyPlaceTests : IAsyncDisposable
         Assert.SkipUnless(OsAccount.IsRoot, "only root can mount");
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 1000) AS id");
-        await _lab["pg02"].StopAsync(ShutdownMode.Fast, Token);
+        await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
         var point = Path.Combine(Data, name);
         await RunAsync("mount", "--bind", point, point);
         _mounted.Push(point);
@@ -143,18 +143,18 @@ public sealed class CopyPlaceTests : IAsyncDisposable
         Directory.CreateSymbolicLink(Path.Combine(Data, name), target);
     }
 
-    private async Task<RejoinPlan> PlanAsync() => RejoinRule.Decide(await _lab["pg02"].InspectAsync(_lab.Address("pg01"), Token), new RejoinOptions { CloneAnyway = true });
+    private async Task<RejoinPlan> PlanAsync() => RejoinRule.Decide(await _lab["pg02"].StandbySource.InspectAsync(_lab.Address("pg01"), Token), new RejoinOptions { CloneAnyway = true });
 
     private async Task IsRefusedAsync(string why)
     {
         Assert.Contains(why, (await PlanAsync()).Why, StringComparison.Ordinal);
-        Assert.Contains(why, (await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg02"].CloneAsync(_lab.Address("pg01"), false, null, Token))).Message, StringComparison.Ordinal);
+        Assert.Contains(why, (await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01"), false, null, Token))).Message, StringComparison.Ordinal);
     }
 
     private async Task<RejoinResult> CloneAsync(bool keepOld = false)
     {
         Assert.Equal(RejoinMethod.Clone, (await PlanAsync()).Method);
-        var result = await _lab["pg02"].CloneAsync(_lab.Address("pg01"), keepOld, null, Token);
+        var result = await _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01"), keepOld, null, Token);
         await _lab.QueryAsync("pg01", "INSERT INTO t VALUES (0)");
         await _lab.CatchesUpAsync("pg02", "pg01", StreamingLab.Content);
         return result;

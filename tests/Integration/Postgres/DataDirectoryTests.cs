@@ -31,7 +31,7 @@ public sealed class DataDirectoryTests : IAsyncDisposable
             Assert.True(directory.WalReaches(1, flushed), $"{flushed} after {statement}");
         }
 
-        await _lab["pg01"].KillAsync(StreamingLab.Token);
+        await _lab["pg01"].Process.KillAsync(StreamingLab.Token);
         var end = (await _lab["pg01"].ProbeAsync(StreamingLab.Token)).Lsn!.Value;
         using var reader = new WalReader(Path.Combine(Data, "pg_wal"), new(1, []), 16 << 20, 8192);
         end = reader.FindEnd(end)!.Value;

@@ -21,11 +21,11 @@ public sealed class DeposedMarkTests : IAsyncDisposable
     {
         await _lab.StartAsync("", "pg01");
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 100) AS id");
-        await _lab["pg01"].KillAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
 
         await MarkAndStartElsewhereAsync();
 
-        await _lab["pg01"].StartAsync(Token);
+        await _lab["pg01"].Process.StartAsync(Token);
         Assert.True(await _lab["pg01"].ProbeAsync(Token) is { State: NodeState.Running, Role: NodeRole.Primary, Timeline: 1, Deposed: false });
         Assert.Equal("100", await _lab.QueryAsync("pg01", "SELECT count(*) FROM t"));
     }
@@ -38,14 +38,14 @@ public sealed class DeposedMarkTests : IAsyncDisposable
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.DivergeAsync();
-        await _lab["pg01"].StopAsync(crashed ? ShutdownMode.Immediate : ShutdownMode.Fast, Token);
+        await _lab["pg01"].Process.StopAsync(crashed ? ShutdownMode.Immediate : ShutdownMode.Fast, Token);
 
         await MarkAndStartElsewhereAsync();
 
-        var plan = RejoinRule.Decide(await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token), new RejoinOptions());
+        var plan = RejoinRule.Decide(await _lab["pg01"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), new RejoinOptions());
         Assert.Equal(RejoinMethod.Rewind, plan.Method);
-        await _lab["pg01"].RewindAsync(_lab.Address("pg02"), keepCopy: false, Token);
-        await _lab["pg01"].FollowAsync(_lab.Address("pg02"), Token);
+        await _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg02"), keepCopy: false, Token);
+        await _lab["pg01"].Replication.FollowAsync(_lab.Address("pg02"), Token);
         await _lab.CatchesUpAsync("pg01", "pg02", StreamingLab.Content);
 
         Assert.Null(await new DataDirectory("pg01", Data).TryMarkDeposedAsync());
@@ -67,6 +67,6 @@ public sealed class DeposedMarkTests : IAsyncDisposable
 
         Assert.Equal("True", await _lab.QueryAsync("pg01", "SELECT pg_is_in_recovery()"));
         Assert.True(await _lab["pg01"].ProbeAsync(Token) is { State: NodeState.Starting, Role: NodeRole.Primary, Deposed: true });
-        await _lab["pg01"].StopAsync(ShutdownMode.Fast, Token);
+        await _lab["pg01"].Process.StopAsync(ShutdownMode.Fast, Token);
     }
 }

@@ -32,7 +32,9 @@ public sealed class DurabilityGapTests : IAsyncDisposable
         ];
         await GapsAsync("pg01", inCatalog);
 
-        await _lab["pg02"].SetAsync(new Dictionary<string, string> { ["fsync"] = "off", ["synchronous_commit"] = "local" }, Token);
+        await _lab.QueryAsync("pg02", "ALTER SYSTEM SET fsync = off");
+        await _lab.QueryAsync("pg02", "ALTER SYSTEM SET synchronous_commit = local");
+        await _lab.QueryAsync("pg02", "SELECT pg_reload_conf()");
         await GapsAsync("pg02", ["fsync = off", "synchronous_commit = local in the server configuration", .. inCatalog]);
     }
 
@@ -55,19 +57,19 @@ public sealed class DurabilityGapTests : IAsyncDisposable
     public async Task A_stranger_under_the_name_of_a_synchronous_standby_is_found()
     {
         await _lab.StartAsync("", "pg01", "pg02", "other");
-        await _lab["pg01"].SetSynchronousStandbysAsync("ANY 1 (pg02)", Token);
+        await _lab["pg01"].Settings.SetSynchronousStandbysAsync("ANY 1 (pg02)", Token);
         await _lab.QueryAsync("pg01", "SELECT pg_create_physical_replication_slot('pgcluster_pg02', true)::text");
 
         // The node has not switched to its slot yet, as after a promotion.
         Assert.Empty((await _lab.ProbeUntilAsync("pg01", s => s.Standbys.Any(p => p.SyncState == SyncState.Quorum))).DurabilityGaps!);
-        await _lab["pg02"].FollowAsync(_lab.Address("pg01", "pgcluster_pg02"), Token);
+        await _lab["pg02"].Replication.FollowAsync(_lab.Address("pg01", "pgcluster_pg02"), Token);
         await _lab.ProbeUntilAsync("pg01", s => s.Slots.Single().Active && s.Standbys.Any(p => p.SyncState == SyncState.Quorum));
 
-        await _lab.Reopen("other", o => o with { NodeName = "PG02" }).FollowAsync(_lab.Address("pg01"), Token);
+        await _lab.Reopen("other", o => o with { NodeName = "PG02" }).Replication.FollowAsync(_lab.Address("pg01"), Token);
         await GapsAsync("pg01", DurabilityGap.StreamsTwice("pg02"));
-        await _lab["pg02"].StopAsync(ShutdownMode.Fast, Token);
+        await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
         await GapsAsync("pg01", DurabilityGap.NotTheMember("pg02"));
-        await _lab["other"].StopAsync(ShutdownMode.Fast, Token);
+        await _lab["other"].Process.StopAsync(ShutdownMode.Fast, Token);
         await GapsAsync("pg01");
     }
 

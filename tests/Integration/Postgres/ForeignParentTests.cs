@@ -18,7 +18,7 @@ public sealed class ForeignParentTests : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await (_moved?.StopAsync(ShutdownMode.Immediate, CancellationToken.None) ?? Task.CompletedTask);
+        await (_moved?.Process.StopAsync(ShutdownMode.Immediate, CancellationToken.None) ?? Task.CompletedTask);
         await _lab.DisposeAsync();
         await _empty.DisposeAsync();
     }
@@ -28,7 +28,7 @@ public sealed class ForeignParentTests : IAsyncDisposable
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.DivergeAsync();
-        await _lab["pg01"].StopAsync(ShutdownMode.Fast, Token);
+        await _lab["pg01"].Process.StopAsync(ShutdownMode.Fast, Token);
         var (parent, home) = (Directory.CreateDirectory(Path.Combine(_lab.Root, "srv")).FullName, Path.Combine(_lab.Root, "home"));
         var (data, config) = (Path.Combine(parent, "pgdata"), Path.Combine(_lab.Root, "main.conf"));
         PrivateDirectory.Create(home, PostgresLab.Account);
@@ -36,19 +36,19 @@ public sealed class ForeignParentTests : IAsyncDisposable
         File.Move(Path.Combine(data, "postgresql.conf"), config);
         await File.AppendAllTextAsync(config, $"data_directory = '{data}'\nhba_file = '{data}/pg_hba.conf'\n", Token);
         _moved = _lab.Reopen("pg01", o => o with { DataDirectory = data, ConfigFile = config });
-        await _moved.StartAsync(Token);
-        await _moved.KillAsync(Token);
+        await _moved.Process.StartAsync(Token);
+        await _moved.Process.KillAsync(Token);
 
         // From here on only postmaster.opts names the configuration file, and the rewind removes that.
         _moved = _lab.Reopen("pg01", o => o with { DataDirectory = data, HomeDirectory = home, KeepWalLimit = 1 << 30 });
-        var rewound = await _moved.RewindAsync(_lab.Address("pg02"), keepCopy: false, Token);
-        await _moved.StartAsync(Token);
+        var rewound = await _moved.StandbySource.RewindAsync(_lab.Address("pg02"), keepCopy: false, Token);
+        await _moved.Process.StartAsync(Token);
         await AssertStreamsAsync();
         Assert.Equal(home, Path.GetDirectoryName(rewound.KeptDirectory));
         Assert.NotEmpty(Directory.GetFiles(rewound.KeptDirectory!));
 
-        await _moved.KillAsync(Token);
-        await _moved.CloneAsync(_lab.Address("pg02"), keepOld: false, null, Token);
+        await _moved.Process.KillAsync(Token);
+        await _moved.StandbySource.CloneAsync(_lab.Address("pg02"), keepOld: false, null, Token);
         await AssertStreamsAsync();
 
         Assert.Equal([data], Directory.GetFileSystemEntries(parent));
@@ -75,19 +75,19 @@ public sealed class ForeignParentTests : IAsyncDisposable
         var order = new NewServerOrder(
             "first", "C", "UTF8", [$"port = {options.Port}", "unix_socket_directories = ''"], ["host all all 127.0.0.1/32 trust"]);
 
-        await server.MakeNewAsync(order, Token);
+        await server.Setup.MakeNewAsync(order, Token);
         var place = CopyPlace.OfData(data);
         List<Rename> renames = [.. place.In()];
         new CopySwap(place, PostgresLab.Account).Announce(renames);
         renames[..3].ForEach(rename => Directory.Move(rename.From, rename.To));
         Assert.Equal(DataDirectoryState.Empty, (await server.ProbeAsync(Token)).Data);
 
-        var system = await server.MakeNewAsync(order with { Operation = "second" }, Token);
+        var system = await server.Setup.MakeNewAsync(order with { Operation = "second" }, Token);
         Assert.Equal([data], Directory.GetFileSystemEntries(parent));
-        await server.PlaceNewAsync("second", Token);
-        await server.StartAsync(Token);
+        await server.Setup.PlaceNewAsync("second", Token);
+        await server.Process.StartAsync(Token);
         var status = await server.ProbeAsync(Token);
-        await server.StopAsync(ShutdownMode.Immediate, Token);
+        await server.Process.StopAsync(ShutdownMode.Immediate, Token);
 
         Assert.Equal((NodeState.Running, system), (status.State, status.SystemIdentifier));
         Assert.Empty(Directory.GetDirectories(data, "pgsql_tmp*"));

@@ -87,7 +87,7 @@ public sealed class LibpqLab : IAsyncLifetime
             + $"log_connections = on\n{settings}");
         _ours.CopyServerTo(options.DataDirectory);
         await File.WriteAllTextAsync(Path.Combine(options.DataDirectory, "pg_hba.conf"), Access);
-        await _lab.Open(options).StartAsync(CancellationToken.None);
+        await _lab.Open(options).Process.StartAsync(CancellationToken.None);
         await PostgresLab.QueryAsync(
             options, "CREATE ROLE ann SUPERUSER LOGIN PASSWORD 'hush'; CREATE ROLE bob LOGIN PASSWORD 'a:b\\c'; CREATE ROLE client LOGIN");
         await PostgresLab.QueryAsync(options, "CREATE DATABASE ann");

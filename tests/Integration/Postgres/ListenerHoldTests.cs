@@ -19,7 +19,7 @@ public sealed class ListenerHoldTests : IAsyncDisposable
     public async Task Connections_to_a_killed_postmaster_hang_until_the_hold_ends_and_are_reset_then()
     {
         var (options, server) = await StartAsync();
-        using var hold = server.HoldListeners();
+        using var hold = server.Process.HoldListeners();
         await KillPostmasterAsync(options, server);
 
         using var client = new TcpClient();
@@ -28,7 +28,7 @@ public sealed class ListenerHoldTests : IAsyncDisposable
         Assert.Equal(NodeState.Crashed, (await server.ProbeAsync(Token)).State);
 
         // What a leader's agent does before its poolers are paused.
-        await server.KillAsync(Token);
+        await server.Process.KillAsync(Token);
         Assert.False(await IsRefusedAsync(options));
         Assert.False(answer.IsCompleted);
 
@@ -41,11 +41,11 @@ public sealed class ListenerHoldTests : IAsyncDisposable
     public async Task A_start_finds_the_port_free()
     {
         var (options, server) = await StartAsync();
-        using var hold = server.HoldListeners();
+        using var hold = server.Process.HoldListeners();
         await KillPostmasterAsync(options, server);
         Assert.False(await IsRefusedAsync(options));
 
-        await server.StartAsync(Token);
+        await server.Process.StartAsync(Token);
         Assert.Equal(NodeState.Running, (await server.ProbeAsync(Token)).State);
     }
 
@@ -55,7 +55,7 @@ public sealed class ListenerHoldTests : IAsyncDisposable
     {
         var (options, server) = await StartAsync();
         var successor = _lab.Open(options);
-        using var hold = successor.HoldListeners();
+        using var hold = successor.Process.HoldListeners();
         await KillPostmasterAsync(options, server);
         Assert.False(await IsRefusedAsync(options));
 
@@ -68,13 +68,13 @@ public sealed class ListenerHoldTests : IAsyncDisposable
     public async Task After_a_stop_or_a_kill_connections_are_refused_at_once()
     {
         var (options, server) = await StartAsync();
-        using var first = server.HoldListeners();
-        await server.StopAsync(ShutdownMode.Fast, Token);
+        using var first = server.Process.HoldListeners();
+        await server.Process.StopAsync(ShutdownMode.Fast, Token);
         Assert.True(await IsRefusedAsync(options));
 
-        await server.StartAsync(Token);
-        using var second = server.HoldListeners();
-        await server.KillAsync(Token);
+        await server.Process.StartAsync(Token);
+        using var second = server.Process.HoldListeners();
+        await server.Process.KillAsync(Token);
         Assert.True(await IsRefusedAsync(options));
     }
 
@@ -85,9 +85,9 @@ public sealed class ListenerHoldTests : IAsyncDisposable
     internal async Task A_stop_by_hand_ends_the_hold(UnixSignal stop)
     {
         var (options, server) = await StartAsync();
-        using var hold = server.HoldListeners();
+        using var hold = server.Process.HoldListeners();
         DataDirectoryProcesses.FindPostmaster(options.DataDirectory)!.Value.Signal(stop);
-        await server.WaitForExitAsync(Token);
+        await server.Process.WaitForExitAsync(Token);
 
         await Poll.UntilAsync("connections are refused", () => IsRefusedAsync(options));
     }
@@ -97,7 +97,7 @@ public sealed class ListenerHoldTests : IAsyncDisposable
     public async Task A_restart_by_hand_finds_the_port_free()
     {
         var (options, server) = await StartAsync();
-        using var hold = server.HoldListeners();
+        using var hold = server.Process.HoldListeners();
         var before = DataDirectoryProcesses.FindPostmaster(options.DataDirectory);
         await ProgramRunner.RunCheckedAsync(
             new ProgramCommand(Path.Combine(PostgresBinaries.Find(null), "pg_ctl"), ["restart", "-D", options.DataDirectory, "-l", options.LogFile, "-w"])
@@ -115,14 +115,14 @@ public sealed class ListenerHoldTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
         var server = _lab.Open(options);
-        await server.StartAsync(Token);
+        await server.Process.StartAsync(Token);
         return (options, server);
     }
 
     private static async Task KillPostmasterAsync(LocalPostgresOptions options, LocalPostgresServer server)
     {
         Assert.True(DataDirectoryProcesses.FindPostmaster(options.DataDirectory)!.Value.Signal(UnixSignal.Kill));
-        await server.WaitForExitAsync(Token);
+        await server.Process.WaitForExitAsync(Token);
     }
 
     private static async Task<bool> IsRefusedAsync(LocalPostgresOptions options)

@@ -25,10 +25,10 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
 
         var before = await server.ProbeAsync(Token);
         Assert.Equal((NodeState.Stopped, NodeRole.Primary, 0), (before.State, before.Role, before.PostmasterPid));
-        await server.WaitForExitAsync(Token);
+        await server.Process.WaitForExitAsync(Token);
 
-        await server.StartAsync(Token);
-        await server.StartAsync(Token);
+        await server.Process.StartAsync(Token);
+        await server.Process.StartAsync(Token);
         var running = await server.ProbeAsync(Token);
         Assert.Equal((NodeState.Running, NodeRole.Primary, 1), (running.State, running.Role, running.Timeline));
         Assert.Equal(before.SystemIdentifier, running.SystemIdentifier);
@@ -37,13 +37,13 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var stat = ProcessStat.Read(running.PostmasterPid)!;
         Assert.Equal((running.PostmasterPid, Environment.ProcessId), (stat.SessionId, stat.ParentPid));
 
-        await server.CheckpointAsync(Token);
-        var shutdown = await server.StopAsync(ShutdownMode.Fast, Token);
+        await server.Queries.CheckpointAsync(Token);
+        var shutdown = await server.Process.StopAsync(ShutdownMode.Fast, Token);
         Assert.True(shutdown.Clean);
         Assert.Equal(1, shutdown.Timeline);
         Assert.True(shutdown.CheckpointLsn >= running.Lsn!.Value);
         Assert.Null(ProcessStat.Read(running.PostmasterPid));
-        Assert.Equal(shutdown, await server.StopAsync(ShutdownMode.Fast, Token));
+        Assert.Equal(shutdown, await server.Process.StopAsync(ShutdownMode.Fast, Token));
         Assert.Equal(NodeState.Stopped, (await server.ProbeAsync(Token)).State);
     }
 
@@ -53,16 +53,16 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var options = await _lab.CreatePrimaryAsync("pg01");
         var servers = new Dictionary<string, LocalPostgresServer> { ["pg01"] = _lab.Open(options) };
         var all = new Dictionary<string, LocalPostgresOptions> { ["pg01"] = options };
-        await servers["pg01"].StartAsync(Token);
+        await servers["pg01"].Process.StartAsync(Token);
         foreach (var name in new[] { "pg02", "pg03" })
         {
             all[name] = await _lab.CreateBackupAsync(name, options);
             servers[name] = _lab.Open(all[name]);
             Assert.Equal(NodeState.Stopped, (await servers[name].ProbeAsync(Token)).State);
-            await servers[name].FollowAsync(Address(options), Token);
+            await servers[name].Replication.FollowAsync(Address(options), Token);
         }
 
-        await servers["pg01"].SetSynchronousStandbysAsync("FIRST 1 (pg02, pg03)", Token);
+        await servers["pg01"].Settings.SetSynchronousStandbysAsync("FIRST 1 (pg02, pg03)", Token);
         var primary = await PostgresLab.ProbeUntilAsync(
             servers["pg01"], s => s.Standbys.Any(p => p is { Name: "pg02", SyncState: SyncState.Sync }) && s.Standbys.Any(p => p is { Name: "pg03", SyncState: SyncState.Potential }));
         Assert.Equal("FIRST 1 (pg02, pg03)", primary.SynchronousStandbyNames);
@@ -71,22 +71,22 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var (from, to, third) = ("pg01", "pg02", "pg03");
         for (var timeline = 2; timeline <= 4; timeline++)
         {
-            await servers[to].SetSynchronousStandbysAsync($"FIRST 1 ({from}, {third})", Token);
-            await servers[from].CheckpointAsync(Token);
+            await servers[to].Settings.SetSynchronousStandbysAsync($"FIRST 1 ({from}, {third})", Token);
+            await servers[from].Queries.CheckpointAsync(Token);
             var began = Stopwatch.GetTimestamp();
-            var shutdown = await servers[from].StopAsync(ShutdownMode.Fast, Token);
+            var shutdown = await servers[from].Process.StopAsync(ShutdownMode.Fast, Token);
             var stopped = Stopwatch.GetElapsedTime(began);
             Assert.True(shutdown.Clean);
-            Assert.True(await servers[to].WaitForReplayAsync(shutdown.CheckpointLsn, Token) > shutdown.CheckpointLsn);
+            Assert.True(await servers[to].Replication.WaitForReplayAsync(shutdown.CheckpointLsn, Token) > shutdown.CheckpointLsn);
             var replayed = Stopwatch.GetElapsedTime(began);
-            Assert.Equal(timeline, await servers[to].PromoteAsync(Token));
+            Assert.Equal(timeline, await servers[to].Replication.PromoteAsync(Token));
             TestContext.Current.TestOutputHelper!.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
                 $"{from} to {to}: stopped {stopped.TotalMilliseconds:0} ms, replayed {replayed.TotalMilliseconds:0} ms, promoted {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms"));
-            Assert.Equal(timeline, await servers[to].PromoteAsync(Token));
+            Assert.Equal(timeline, await servers[to].Replication.PromoteAsync(Token));
 
-            await servers[third].FollowAsync(Address(all[to]), Token);
-            await servers[from].FollowAsync(Address(all[to]), Token);
+            await servers[third].Replication.FollowAsync(Address(all[to]), Token);
+            await servers[from].Replication.FollowAsync(Address(all[to]), Token);
             await PostgresLab.QueryAsync(all[to], $"INSERT INTO t VALUES ({timeline})");
             foreach (var standby in new[] { from, third })
             {
@@ -100,7 +100,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         }
 
         var last = (await servers[from].ProbeAsync(Token)).Lsn!.Value;
-        await servers["pg03"].WaitForReplayAsync(new Lsn(last.Value - 1), Token);
+        await servers["pg03"].Replication.WaitForReplayAsync(new Lsn(last.Value - 1), Token);
         Assert.Equal("1,2,3,4", await PostgresLab.QueryAsync(all["pg03"], "SELECT string_agg(id::text, ',' ORDER BY id) FROM t"));
         await PostgresLab.ProbeUntilAsync(servers["pg03"], s => s.ReplayLagSeconds == 0 && s.ReplayLsn >= last);
     }
@@ -111,15 +111,15 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
         var primary = _lab.Open(options);
-        await primary.StartAsync(Token);
+        await primary.Process.StartAsync(Token);
         var standbyOptions = await _lab.CreateBackupAsync("pg02", options);
         var standby = _lab.Open(standbyOptions);
-        await standby.FollowAsync(Address(options), Token);
+        await standby.Replication.FollowAsync(Address(options), Token);
         await PostgresLab.ProbeUntilAsync(standby, s => s.State == NodeState.Running);
         var receiver = await PostgresLab.QueryAsync(standbyOptions, "SELECT pid FROM pg_stat_wal_receiver");
         var loaded = await PostgresLab.QueryAsync(standbyOptions, "SELECT pg_conf_load_time()");
 
-        await standby.FollowAsync(Address(options), Token);
+        await standby.Replication.FollowAsync(Address(options), Token);
 
         Assert.Equal(loaded, await PostgresLab.QueryAsync(standbyOptions, "SELECT pg_conf_load_time()"));
         Assert.Equal(receiver, await PostgresLab.QueryAsync(standbyOptions, "SELECT pid FROM pg_stat_wal_receiver"));
@@ -131,8 +131,8 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
         var server = _lab.Open(options);
-        await server.StartAsync(Token);
-        var follow = await Assert.ThrowsAsync<PgClusterException>(() => server.FollowAsync(new UpstreamAddress("pg02", "127.0.0.1", 1), Token));
+        await server.Process.StartAsync(Token);
+        var follow = await Assert.ThrowsAsync<PgClusterException>(() => server.Replication.FollowAsync(new UpstreamAddress("pg02", "127.0.0.1", 1), Token));
         Assert.Equal(Reason.PostgresUnavailable, follow.Reason);
         Assert.False(File.Exists(Path.Combine(options.DataDirectory, "standby.signal")));
         Assert.Equal(NodeRole.Primary, (await server.ProbeAsync(Token)).Role);
@@ -145,12 +145,12 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
         var starter = _lab.Open(options);
-        await starter.StartAsync(Token);
+        await starter.Process.StartAsync(Token);
         var server = adopted ? _lab.Open(options) : starter;
-        await server.StartAsync(Token);
+        await server.Process.StartAsync(Token);
         var pid = (await server.ProbeAsync(Token)).PostmasterPid;
 
-        var exit = server.WaitForExitAsync(Token);
+        var exit = server.Process.WaitForExitAsync(Token);
         Assert.False(exit.IsCompleted);
         var postmaster = ProcessIdentity.Find(pid)!.Value;
         var began = Stopwatch.GetTimestamp();
@@ -162,7 +162,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
 
         var status = await server.ProbeAsync(Token);
         Assert.Equal((NodeState.Crashed, NodeRole.Primary, 0), (status.State, status.Role, status.PostmasterPid));
-        await server.StartAsync(Token);
+        await server.Process.StartAsync(Token);
         var again = await server.ProbeAsync(Token);
         Assert.Equal(NodeState.Running, again.State);
         Assert.NotEqual(pid, again.PostmasterPid);
@@ -173,18 +173,18 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
         var starter = _lab.Open(options);
-        await starter.StartAsync(Token);
+        await starter.Process.StartAsync(Token);
         var pid = (await starter.ProbeAsync(Token)).PostmasterPid;
 
         var server = _lab.Open(options);
         Assert.Equal(pid, (await server.ProbeAsync(Token)).PostmasterPid);
-        var exit = server.WaitForExitAsync(Token);
+        var exit = server.Process.WaitForExitAsync(Token);
         using var given = new CancellationTokenSource();
-        var cancelled = server.WaitForExitAsync(given.Token);
+        var cancelled = server.Process.WaitForExitAsync(given.Token);
         await given.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled);
         Assert.False(exit.IsCompleted);
-        Assert.True((await server.StopAsync(ShutdownMode.Fast, Token)).Clean);
+        Assert.True((await server.Process.StopAsync(ShutdownMode.Fast, Token)).Clean);
         await exit.WaitAsync(TimeSpan.FromSeconds(5), Token);
     }
 
@@ -194,18 +194,18 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
         var server = _lab.Open(options);
-        await server.StartAsync(Token);
+        await server.Process.StartAsync(Token);
         var pid = (await server.ProbeAsync(Token)).PostmasterPid;
         var file = Path.Combine(options.DataDirectory, "postmaster.pid");
         var text = await File.ReadAllTextAsync(file, Token);
-        await server.StopAsync(ShutdownMode.Immediate, Token);
+        await server.Process.StopAsync(ShutdownMode.Immediate, Token);
 
         // This test's own process takes the place of whoever got the number after a restart of the machine.
         await File.WriteAllTextAsync(
             file, text.Replace(pid.ToString(CultureInfo.InvariantCulture), Environment.ProcessId.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal), Token);
         Assert.Equal(NodeState.Crashed, (await server.ProbeAsync(Token)).State);
-        await server.StopAsync(ShutdownMode.Fast, Token);
-        await server.StartAsync(Token);
+        await server.Process.StopAsync(ShutdownMode.Fast, Token);
+        await server.Process.StartAsync(Token);
         Assert.Equal(NodeState.Running, (await server.ProbeAsync(Token)).State);
     }
 
@@ -229,7 +229,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
             await File.WriteAllTextAsync(
                 Path.Combine(options.DataDirectory, "postmaster.pid"), $"{zombie}\n{options.DataDirectory}\n1\n{options.Port}\n\n\n\nready\n", Token);
             Assert.Equal(0, (await server.ProbeAsync(Token)).PostmasterPid);
-            var error = await Assert.ThrowsAsync<PgClusterException>(() => server.StartAsync(Token));
+            var error = await Assert.ThrowsAsync<PgClusterException>(() => server.Process.StartAsync(Token));
             Assert.Contains($"parent, process {parent.Id}", error.Message, StringComparison.Ordinal);
         }
         finally
@@ -239,7 +239,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
 
         // Now whoever adopts orphans on this machine has to reap it, which may take seconds.
         await parent.WaitForExitAsync(Token);
-        await _lab.Open(options with { LeftoverTimeout = TimeSpan.FromSeconds(30) }).StartAsync(Token);
+        await _lab.Open(options with { LeftoverTimeout = TimeSpan.FromSeconds(30) }).Process.StartAsync(Token);
     }
 
     [Fact]
@@ -247,7 +247,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01", "no_such_setting = on");
         var began = Stopwatch.GetTimestamp();
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => _lab.Open(options).StartAsync(Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(() => _lab.Open(options).Process.StartAsync(Token));
         Assert.Equal(Reason.PostgresUnavailable, error.Reason);
         Assert.Contains("no_such_setting", error.Message, StringComparison.Ordinal);
         Assert.Equal([$"Its log is {options.DataDirectory}.log."], error.Message.Split('\n')[1..]);
@@ -270,7 +270,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         await File.AppendAllTextAsync(
             Path.Combine(elsewhere, "postgresql.conf"), $"hba_file = '{elsewhere}/pg_hba.conf'\nident_file = '{elsewhere}/pg_ident.conf'\n", Token);
         var server = _lab.Open(options with { ConfigFile = Path.Combine(elsewhere, "postgresql.conf") });
-        await server.StartAsync(Token);
+        await server.Process.StartAsync(Token);
         Assert.Equal(Path.Combine(elsewhere, "postgresql.conf"), await PostgresLab.QueryAsync(options, "SHOW config_file"));
     }
 
@@ -280,7 +280,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
         var server = _lab.Open(options with { Port = options.Port + 1 });
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => server.StartAsync(Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(() => server.Process.StartAsync(Token));
         Assert.Contains($"port {options.Port}, but the cluster's configuration says {options.Port + 1}", error.Message, StringComparison.Ordinal);
     }
 
@@ -289,7 +289,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
         var server = _lab.Open(options);
-        await server.StartAsync(Token);
+        await server.Process.StartAsync(Token);
         var sessions = new List<NpgsqlConnection>();
         for (var i = 0; i < 6; i++)
         {
@@ -302,15 +302,15 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
             }
         }
 
-        var open = await server.GetOpenTransactionsAsync(TimeSpan.Zero, Token);
+        var open = await server.Queries.GetOpenTransactionsAsync(TimeSpan.Zero, Token);
         Assert.Equal(["app0", "app1", "app2", "app3", "app4"], open.Select(o => o.Application));
         Assert.All(open, o => Assert.Equal(("pg01", "postgres", "idle in transaction"), (o.Node, o.User, o.State)));
         Assert.True(open[0].AgeSeconds > open[4].AgeSeconds);
-        Assert.Empty(await server.GetOpenTransactionsAsync(TimeSpan.FromMinutes(1), Token));
+        Assert.Empty(await server.Queries.GetOpenTransactionsAsync(TimeSpan.FromMinutes(1), Token));
 
-        Assert.Equal(3, await server.TerminateSessionsAsync([open[0].Pid, open[1].Pid, open[2].Pid, Environment.ProcessId], Token));
+        Assert.Equal(3, await server.Queries.TerminateSessionsAsync([open[0].Pid, open[1].Pid, open[2].Pid, Environment.ProcessId], Token));
         await PostgresLab.ProbeUntilAsync(server, _ => true);
-        while ((await server.GetOpenTransactionsAsync(TimeSpan.Zero, Token)).Count > 2)
+        while ((await server.Queries.GetOpenTransactionsAsync(TimeSpan.Zero, Token)).Count > 2)
         {
             await Task.Delay(1, Token);
         }
@@ -327,18 +327,18 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
         var server = _lab.Open(options);
-        await server.StartAsync(Token);
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => server.SetSynchronousStandbysAsync("FIRST 1 (", Token));
+        await server.Process.StartAsync(Token);
+        var error = await Assert.ThrowsAsync<PgClusterException>(() => server.Settings.SetSynchronousStandbysAsync("FIRST 1 (", Token));
         Assert.Contains("synchronous_standby_names", error.Message, StringComparison.Ordinal);
 
-        await server.SetSynchronousStandbysAsync("ANY 1 (\"pg-02\", pg03)", Token);
+        await server.Settings.SetSynchronousStandbysAsync("ANY 1 (\"pg-02\", pg03)", Token);
         Assert.Equal("ANY 1 (\"pg-02\", pg03)", (await server.ProbeAsync(Token)).SynchronousStandbyNames);
 
         // A commit waits for a standby that does not come, until the list is emptied.
         var insert = PostgresLab.QueryAsync(options, "CREATE TABLE t (id int)");
         await PostgresLab.ProbeUntilAsync(server, _ => Waiting(options).GetAwaiter().GetResult());
         Assert.False(insert.IsCompleted);
-        await server.SetSynchronousStandbysAsync("", Token);
+        await server.Settings.SetSynchronousStandbysAsync("", Token);
         await insert.WaitAsync(TimeSpan.FromSeconds(5), Token);
 
         static async Task<bool> Waiting(LocalPostgresOptions options) =>
@@ -353,18 +353,18 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         var server = _lab.Open(options);
         for (var i = 0; i < 3; i++)
         {
-            await server.StartAsync(Token);
+            await server.Process.StartAsync(Token);
             await Task.WhenAll(Enumerable.Range(0, 6).Select(_ => server.ProbeAsync(Token)));
             Assert.Equal(NodeState.Running, (await server.ProbeAsync(Token)).State);
-            await server.StopAsync(i == 1 ? ShutdownMode.Immediate : ShutdownMode.Fast, Token);
+            await server.Process.StopAsync(i == 1 ? ShutdownMode.Immediate : ShutdownMode.Fast, Token);
         }
 
         // Restarted behind its back: every pooled connection is dead.
         var other = _lab.Open(options);
-        await server.StartAsync(Token);
+        await server.Process.StartAsync(Token);
         await Task.WhenAll(Enumerable.Range(0, 6).Select(_ => server.ProbeAsync(Token)));
-        await other.StopAsync(ShutdownMode.Fast, Token);
-        await other.StartAsync(Token);
+        await other.Process.StopAsync(ShutdownMode.Fast, Token);
+        await other.Process.StartAsync(Token);
         for (var i = 0; i < 8; i++)
         {
             Assert.Equal(NodeState.Running, (await server.ProbeAsync(Token)).State);
@@ -376,8 +376,8 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01");
         var server = _lab.Open(options);
-        await server.StartAsync(Token);
-        var file = Path.Combine(options.DataDirectory, PostgresAutoConf.FileName);
+        await server.Process.StartAsync(Token);
+        var file = Path.Combine(options.DataDirectory, ServerSettings.FileName);
         var done = false;
         var others = Task.Run(
             async () =>
@@ -399,7 +399,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
             Token);
         for (var i = 0; i < 100; i++)
         {
-            await server.SetSynchronousStandbysAsync(i % 2 == 0 ? "" : "ANY 1 (pg02, pg03)", Token);
+            await server.Settings.SetSynchronousStandbysAsync(i % 2 == 0 ? "" : "ANY 1 (pg02, pg03)", Token);
         }
 
         Volatile.Write(ref done, true);
@@ -412,7 +412,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01", "archive_mode = on\narchive_command = 'false'");
         var server = _lab.Open(options);
-        await server.StartAsync(Token);
+        await server.Process.StartAsync(Token);
         Assert.Equal((0, false), ((await server.ProbeAsync(Token)).ArchiveBacklog, (await server.ProbeAsync(Token)).ArchiverFailing));
         await PostgresLab.QueryAsync(options, "SELECT pg_switch_wal()");
         await PostgresLab.ProbeUntilAsync(server, s => s is { ArchiveBacklog: > 0, ArchiverFailing: true });
@@ -444,10 +444,10 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         await using var lab = new PostgresLab { OtherBinaries = await Fixtures.PostgresVersion.GetAsync(14) };
         var options = await lab.CreatePrimaryAsync("pg01", $"stats_temp_directory = '{lab.Root}/14-main.pg_stat_tmp'");
         var server = lab.Open(options);
-        await server.StartAsync(Token);
-        await server.KillAsync(Token);
+        await server.Process.StartAsync(Token);
+        await server.Process.KillAsync(Token);
 
-        await server.StartAsync(Token);
+        await server.Process.StartAsync(Token);
 
         Assert.Equal("pg_stat_tmp", await PostgresLab.QueryAsync(options, "SHOW stats_temp_directory"));
     }
@@ -458,7 +458,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01") with { ConnectTimeout = TimeSpan.FromMilliseconds(300) };
         var server = _lab.Open(options);
-        await server.StartAsync(Token);
+        await server.Process.StartAsync(Token);
         await server.ProbeAsync(Token);
         var processes = DataDirectoryProcesses.FindAll(options.DataDirectory);
         Assert.True(processes.Count > 3);
@@ -489,7 +489,7 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
     {
         var options = await _lab.CreatePrimaryAsync("pg01", "wal_level = logical");
         var primary = _lab.Open(options);
-        await primary.StartAsync(Token);
+        await primary.Process.StartAsync(Token);
         await PostgresLab.QueryAsync(options, "SELECT pg_create_physical_replication_slot('keep')");
         await PostgresLab.QueryAsync(options, "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')");
         var status = await primary.ProbeAsync(Token);
@@ -499,9 +499,9 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         Assert.Equal((true, false, -1), (status.Slots[0].RestartLsn is not null, status.Slots[1].RestartLsn is not null, status.SlotWalKeepMegabytes));
 
         var standby = _lab.Open(await _lab.CreateBackupAsync("pg02", options));
-        await standby.FollowAsync(Address(options), Token);
+        await standby.Replication.FollowAsync(Address(options), Token);
         await PostgresLab.ProbeUntilAsync(standby, s => s.State == NodeState.Running);
-        await primary.StopAsync(ShutdownMode.Fast, Token);
+        await primary.Process.StopAsync(ShutdownMode.Fast, Token);
         var lonely = await PostgresLab.ProbeUntilAsync(standby, s => s.State == NodeState.NotStreaming);
         Assert.Equal((NodeRole.Standby, null), (lonely.Role, lonely.UpstreamAddress));
         Assert.Contains("does not stream", lonely.Evidence, StringComparison.Ordinal);
@@ -535,8 +535,8 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
         Assert.Equal(NodeState.Running, status.State);
         Assert.NotEqual(agent.Id, ProcessStat.Read(status.PostmasterPid)!.ParentPid);
         Assert.Equal("1", await PostgresLab.QueryAsync(options, "SELECT 1"));
-        Assert.True((await server.StopAsync(ShutdownMode.Fast, Token)).Clean);
-        await server.StartAsync(Token);
+        Assert.True((await server.Process.StopAsync(ShutdownMode.Fast, Token)).Clean);
+        await server.Process.StartAsync(Token);
     }
 
     /// <summary>Run by the test above in a process of its own, which is killed meanwhile.</summary>
@@ -551,8 +551,8 @@ public sealed class LocalPostgresServerTests : IAsyncDisposable
             DataDirectory = words[1],
         };
         await using var server = new LocalPostgresServer(options, TimeProvider.System, NullLogger<LocalPostgresServer>.Instance);
-        await server.StartAsync(Token);
-        await server.WaitForExitAsync(Token);
+        await server.Process.StartAsync(Token);
+        await server.Process.WaitForExitAsync(Token);
     }
 
     private static UpstreamAddress Address(LocalPostgresOptions options) => new(options.NodeName, options.Host, options.Port);

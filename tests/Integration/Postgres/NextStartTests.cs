@@ -47,7 +47,7 @@ public sealed class NextStartTests : IAsyncDisposable
         await File.AppendAllTextAsync(config, "port = 1\n", Token);
         await AssertObstacleAsync(options, "port = 1,");
 
-        async Task<NextStart> TryAsync(LocalPostgresOptions changed) => (await _lab.Open(changed).SurveyAsync([], Token)).NextStart!;
+        async Task<NextStart> TryAsync(LocalPostgresOptions changed) => (await _lab.Open(changed).Setup.SurveyAsync([], Token)).NextStart!;
 
         async Task AssertObstacleAsync(LocalPostgresOptions changed, string text) =>
             Assert.Contains(text, Assert.Single((await TryAsync(changed)).Obstacles), StringComparison.Ordinal);
@@ -57,7 +57,7 @@ public sealed class NextStartTests : IAsyncDisposable
     public async Task A_new_node_that_would_listen_on_localhost_only_gets_no_base_backup()
     {
         var primary = await _lab.CreatePrimaryAsync("pg01");
-        await _lab.Open(primary).StartAsync(Token);
+        await _lab.Open(primary).Process.StartAsync(Token);
         var config = Path.Combine(_lab.Root, "packaged.conf");
         DurableFile.Write(config, $"port = {primary.Port}\n", Private, PostgresLab.Account);
         var added = _lab.Open(primary with { Host = "127.0.0.2", DataDirectory = Path.Combine(_lab.Root, "added"), ConfigFile = config });
@@ -74,7 +74,7 @@ public sealed class NextStartTests : IAsyncDisposable
         Assert.Contains("brings no postgresql.conf", (await PlanAsync()).Why, StringComparison.Ordinal);
 
         async Task<RejoinPlan> PlanAsync() =>
-            RejoinRule.Decide(await added.InspectAsync(new UpstreamAddress("pg01", primary.Host, primary.Port), Token), new RejoinOptions());
+            RejoinRule.Decide(await added.StandbySource.InspectAsync(new UpstreamAddress("pg01", primary.Host, primary.Port), Token), new RejoinOptions());
     }
 
     [Fact]
@@ -87,15 +87,15 @@ public sealed class NextStartTests : IAsyncDisposable
             bin.UnixFileMode |= UnixFileMode.OtherRead | UnixFileMode.OtherExecute;
             Install();
             var server = _lab.Open(await _lab.CreatePrimaryAsync("pg01") with { BinDirectory = bin.FullName });
-            await server.StartAsync(Token);
+            await server.Process.StartAsync(Token);
             Assert.Empty((await server.ProbeAsync(Token)).PendingSettings);
 
             Install();
             var status = await PostgresLab.ProbeUntilAsync(server, s => s.PendingSettings is [{ NewValue: not null }]);
             Assert.Equal(new PendingSetting(PendingSetting.Program, status.ServerVersion!, status.ServerVersion), status.PendingSettings[0]);
 
-            await server.StopAsync(ShutdownMode.Fast, Token);
-            await server.StartAsync(Token);
+            await server.Process.StopAsync(ShutdownMode.Fast, Token);
+            await server.Process.StartAsync(Token);
             Assert.Empty((await server.ProbeAsync(Token)).PendingSettings);
         }
         finally

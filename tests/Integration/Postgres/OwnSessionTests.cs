@@ -46,14 +46,14 @@ public sealed class OwnSessionTests : IAsyncDisposable
             Assert.Null(await sql.ScalarAsync(Limits, TimeSpan.FromSeconds(5), Token));
         }
 
-        await _lab["pg02"].StopAsync(ShutdownMode.Fast, Token);
-        await _lab["pg02"].CloneAsync(_lab.Address("pg01"), false, null, Token);
-        await _lab["pg02"].DetachFromUpstreamAsync(Token);
-        await _lab["pg02"].PromoteAsync(Token);
-        await _lab["pg01"].CheckpointAsync(Token);
-        await _lab["pg01"].KillAsync(Token);
-        await _lab["pg01"].RewindAsync(_lab.Address("pg02"), false, Token);
-        await _lab["pg01"].StartAsync(Token);
+        await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
+        await _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01"), false, null, Token);
+        await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
+        await _lab["pg02"].Replication.PromoteAsync(Token);
+        await _lab["pg01"].Queries.CheckpointAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
+        await _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg02"), false, Token);
+        await _lab["pg01"].Process.StartAsync(Token);
         await _lab.StreamsAsync("pg01");
     }
 

@@ -18,16 +18,17 @@ public sealed class PasswordFileLoginTests
         await using var lab = new StreamingLab();
         await lab.StartAsync("", "pg01");
         await lab.QueryAsync("pg01", "ALTER ROLE postgres PASSWORD 'hush'");
-        await lab["pg01"].StopAsync(ShutdownMode.Fast, Token);
+        await lab["pg01"].Process.StopAsync(ShutdownMode.Fast, Token);
         Write(
             Path.Combine(lab.Options("pg01").DataDirectory, "pg_hba.conf"),
             "host all all 127.0.0.1/32 scram-sha-256\nhost replication all 127.0.0.1/32 scram-sha-256\n");
         var file = Path.Combine(lab.Root, "pgpass");
         Write(file, ShortLine + "*:*:*:postgres:hush\n");
-        await lab.Reopen("pg01", o => o with { PassFile = file }).StartAsync(Token).WaitAsync(Poll.Budget, Token);
+        await lab.Reopen("pg01", o => o with { PassFile = file }).Process.StartAsync(Token).WaitAsync(Poll.Budget, Token);
 
         var server = lab.Reopen("pg01", o => o with { PassFile = file });
-        var link = new UpstreamLink(lab.Options("pg01"), lab.Address("pg01"), server.BuildConnectionInfo(null, lab.Address("pg01")));
+        var connection = UpstreamConfig.BuildConnectionInfo(lab.Options("pg01") with { PassFile = file }, null, lab.Address("pg01"));
+        var link = new UpstreamLink(lab.Options("pg01"), lab.Address("pg01"), connection);
         Write(file, ShortLine);
         var refused = await server.ProbeAsync(Token);
         Assert.True(refused.RefusesAgent && refused.Evidence.Contains("No password was found", StringComparison.Ordinal), refused.Evidence);

@@ -77,11 +77,11 @@ public sealed class PostgresLab : IAsyncDisposable
     private async Task<LocalPostgresOptions> CreateCopyAsync(LocalPostgresOptions options, LocalPostgresOptions source)
     {
         var server = Open(source);
-        await server.StopAsync(ShutdownMode.Fast, TestContext.Current.CancellationToken);
+        await server.Process.StopAsync(ShutdownMode.Fast, TestContext.Current.CancellationToken);
         await ProgramRunner.RunCheckedAsync(
             new ProgramCommand("cp", ["-a", source.DataDirectory, options.DataDirectory]),
             Reason.PlaygroundFailed, ProgramTimeout, TimeProvider.System, TestContext.Current.CancellationToken);
-        await server.StartAsync(TestContext.Current.CancellationToken);
+        await server.Process.StartAsync(TestContext.Current.CancellationToken);
         return await SetPortAsync(options, source);
     }
 

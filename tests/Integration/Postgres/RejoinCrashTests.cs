@@ -33,26 +33,26 @@ public sealed class RejoinCrashTests : IAsyncDisposable
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.GiveOwnConfigurationAsync("pg01", Data);
         await _lab.DivergeAsync();
-        await _lab["pg01"].KillAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
         var ownFiles = StreamingLab.OwnFiles(Data);
         var broken = _lab.Reopen("pg01", options => options with { BinDirectory = WithScript(program, script) });
 
         // A recovery that is done is not done again.
         for (var i = 0; i < (when == "after recovery" ? 1 : 2); i++)
         {
-            await Assert.ThrowsAsync<PgClusterException>(() => broken.RewindAsync(_lab.Address("pg02"), false, Token));
+            await Assert.ThrowsAsync<PgClusterException>(() => broken.StandbySource.RewindAsync(_lab.Address("pg02"), false, Token));
             Assert.Equal(phase, new RewindWork(Data).Phase.ToString());
-            var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].StartAsync(Token));
+            var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].Process.StartAsync(Token));
             Assert.Contains("must not be started", refused.Message, StringComparison.Ordinal);
-            await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].FollowAsync(_lab.Address("pg02"), Token));
+            await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].Replication.FollowAsync(_lab.Address("pg02"), Token));
             await _lab.QueryAsync("pg02", "UPDATE t SET id = id + 1");
         }
 
-        var plan = RejoinRule.Decide(await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token), new RejoinOptions());
+        var plan = RejoinRule.Decide(await _lab["pg01"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), new RejoinOptions());
         Assert.True(plan.Method == RejoinMethod.Rewind, $"{when}: {plan}");
-        await _lab["pg01"].RewindAsync(_lab.Address("pg02"), false, Token);
+        await _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg02"), false, Token);
         Assert.Equal(ownFiles, StreamingLab.OwnFiles(Data));
-        await _lab["pg01"].StartAsync(Token);
+        await _lab["pg01"].Process.StartAsync(Token);
         await _lab.CatchesUpAsync("pg01", "pg02", StreamingLab.Content);
         await AgreesInEveryTableAsync();
     }
@@ -64,16 +64,16 @@ public sealed class RejoinCrashTests : IAsyncDisposable
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.GiveOwnConfigurationAsync("pg01", Data);
         await _lab.DivergeAsync();
-        await _lab["pg01"].KillAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
         var ownFiles = StreamingLab.OwnFiles(Data);
         var broken = _lab.Reopen("pg01", options => options with { BinDirectory = WithScript("pg_rewind", "REAL \"$@\"; exit 1") });
-        await Assert.ThrowsAsync<PgClusterException>(() => broken.RewindAsync(_lab.Address("pg02"), false, Token));
+        await Assert.ThrowsAsync<PgClusterException>(() => broken.StandbySource.RewindAsync(_lab.Address("pg02"), false, Token));
         Assert.NotEqual(ownFiles, StreamingLab.OwnFiles(Data));
         Assert.Equal(
             RejoinMethod.Clone,
-            RejoinRule.Decide(await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token), new RejoinOptions { AllowRewind = false }).Method);
+            RejoinRule.Decide(await _lab["pg01"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), new RejoinOptions { AllowRewind = false }).Method);
 
-        await _lab["pg01"].CloneAsync(_lab.Address("pg02"), false, null, Token);
+        await _lab["pg01"].StandbySource.CloneAsync(_lab.Address("pg02"), false, null, Token);
 
         Assert.Equal(ownFiles, StreamingLab.OwnFiles(Data));
         await _lab.CatchesUpAsync("pg01", "pg02", StreamingLab.Content);
@@ -85,17 +85,17 @@ public sealed class RejoinCrashTests : IAsyncDisposable
     public async Task A_rewind_is_not_repeated_against_a_server_that_gave_up_what_the_first_one_copied()
     {
         await _lab.StartAsync("", "pg01", "pg02", "pg03");
-        await _lab["pg03"].DetachFromUpstreamAsync(Token);
+        await _lab["pg03"].Replication.DetachFromUpstreamAsync(Token);
         await _lab.DivergeAsync();
-        await _lab["pg01"].KillAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
         var broken = _lab.Reopen("pg01", options => options with { BinDirectory = WithScript("pg_rewind", "REAL \"$@\"; exit 1") });
-        await Assert.ThrowsAsync<PgClusterException>(() => broken.RewindAsync(_lab.Address("pg02"), false, Token));
+        await Assert.ThrowsAsync<PgClusterException>(() => broken.StandbySource.RewindAsync(_lab.Address("pg02"), false, Token));
 
-        await _lab["pg02"].KillAsync(Token);
-        await _lab["pg03"].PromoteAsync(Token);
-        var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].RewindAsync(_lab.Address("pg03"), false, Token));
+        await _lab["pg02"].Process.KillAsync(Token);
+        await _lab["pg03"].Replication.PromoteAsync(Token);
+        var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg03"), false, Token));
         Assert.Contains("has to be cloned", refused.Message, StringComparison.Ordinal);
-        await _lab["pg01"].CloneAsync(_lab.Address("pg03"), false, null, Token);
+        await _lab["pg01"].StandbySource.CloneAsync(_lab.Address("pg03"), false, null, Token);
         await _lab.StreamsAsync("pg01");
     }
 
@@ -105,7 +105,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 1000) AS id");
-        await _lab["pg02"].StopAsync(ShutdownMode.Fast, Token);
+        await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
         var data = _lab.Options("pg02").DataDirectory;
 
         // Died while copying, with the copying still under way; and a kept one.
@@ -114,7 +114,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
         Directory.CreateDirectory(data + ".before-1");
         using var orphan = Process.Start(new ProcessStartInfo("sleep", ["600"]) { Environment = { ["PGCLUSTER_REJOIN"] = data } })!;
 
-        await _lab["pg02"].CloneAsync(_lab.Address("pg01"), false, null, Token);
+        await _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01"), false, null, Token);
 
         await orphan.WaitForExitAsync(Token);
         await _lab.CatchesUpAsync("pg02", "pg01", StreamingLab.Content);
@@ -128,11 +128,11 @@ public sealed class RejoinCrashTests : IAsyncDisposable
         await _lab.StartAsync("", "pg01", "pg02");
         var work = _lab.Options("pg02").DataDirectory + ".pgcluster-clone";
         Directory.CreateDirectory(work + "/data");
-        await _lab["pg02"].StopAsync(ShutdownMode.Fast, Token);
-        await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg02"].CleanUpAfterRejoinAsync(Token));
+        await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
+        await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg02"].StandbySource.CleanUpAfterRejoinAsync(Token));
         Assert.True(Directory.Exists(work));
-        await _lab["pg02"].StartAsync(Token);
-        await _lab["pg02"].CleanUpAfterRejoinAsync(Token);
+        await _lab["pg02"].Process.StartAsync(Token);
+        await _lab["pg02"].StandbySource.CleanUpAfterRejoinAsync(Token);
         Assert.False(Directory.Exists(work));
     }
 
@@ -143,7 +143,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
     public async Task A_clone_that_fails_leaves_the_old_data_where_it_was(bool diedBetweenRenames)
     {
         await _lab.StartAsync("", "pg01", "pg02");
-        await _lab["pg02"].StopAsync(ShutdownMode.Fast, Token);
+        await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
         var data = _lab.Options("pg02").DataDirectory;
         var broken = _lab.Reopen("pg02", options => options with { BinDirectory = WithScript("pg_basebackup", "REAL \"$@\"; exit 1") });
         if (diedBetweenRenames)
@@ -152,10 +152,10 @@ public sealed class RejoinCrashTests : IAsyncDisposable
             Directory.Move(data, data + ".pgcluster-clone/old");
         }
 
-        await Assert.ThrowsAsync<PgClusterException>(() => broken.CloneAsync(_lab.Address("pg01"), true, null, Token));
+        await Assert.ThrowsAsync<PgClusterException>(() => broken.StandbySource.CloneAsync(_lab.Address("pg01"), true, null, Token));
 
         Assert.Equal([data], Directory.GetDirectories(_lab.Root, "pg02*"));
-        await _lab["pg02"].StartAsync(Token);
+        await _lab["pg02"].Process.StartAsync(Token);
         await _lab.StreamsAsync("pg02");
     }
 
@@ -168,7 +168,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.GiveOwnConfigurationAsync("pg01", Data);
         await _lab.DivergeAsync();
-        await _lab["pg01"].KillAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
         var ownFiles = StreamingLab.OwnFiles(Data);
         var work = Data + (method == "rewind" ? ".pgcluster-rewind" : ".pgcluster-clone");
         foreach (var delay in new[] { 0, 60, 250 })
@@ -184,12 +184,12 @@ public sealed class RejoinCrashTests : IAsyncDisposable
         if ((await _lab["pg01"].ProbeAsync(Token)).PostmasterPid == 0)
         {
             await (method == "rewind" && new RewindWork(Data).Phase != RewindPhase.None
-                ? _lab["pg01"].RewindAsync(_lab.Address("pg02"), false, Token)
-                : _lab["pg01"].CloneAsync(_lab.Address("pg02"), false, null, Token));
+                ? _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg02"), false, Token)
+                : _lab["pg01"].StandbySource.CloneAsync(_lab.Address("pg02"), false, null, Token));
         }
 
         Assert.Equal(ownFiles, StreamingLab.OwnFiles(Data));
-        await _lab["pg01"].StartAsync(Token);
+        await _lab["pg01"].Process.StartAsync(Token);
         await _lab.CatchesUpAsync("pg01", "pg02", StreamingLab.Content);
         await AgreesInEveryTableAsync();
     }
@@ -207,7 +207,7 @@ public sealed class RejoinCrashTests : IAsyncDisposable
         };
         var upstream = new UpstreamAddress("pg02", options.Host, int.Parse(words[2], CultureInfo.InvariantCulture));
         await using var server = new LocalPostgresServer(options, TimeProvider.System, NullLogger<LocalPostgresServer>.Instance);
-        await (words[0] == "rewind" ? server.RewindAsync(upstream, false, Token) : server.CloneAsync(upstream, false, null, Token));
+        await (words[0] == "rewind" ? server.StandbySource.RewindAsync(upstream, false, Token) : server.StandbySource.CloneAsync(upstream, false, null, Token));
     }
 
     private Process StartHelper(string method)

@@ -26,14 +26,14 @@ public sealed class RejoinTests : IAsyncDisposable
         var data = _lab.Options("pg01").DataDirectory;
         await _lab.GiveOwnConfigurationAsync("pg01", data);
         var fork = await _lab.DivergeAsync();
-        await _lab["pg01"].KillAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
         var ownFiles = StreamingLab.OwnFiles(data);
 
         // As a crash leaves it where unix_socket_directories names the data directory.
         using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         socket.Bind(new UnixDomainSocketEndPoint(Path.Combine(data, ".s.PGSQL.5432")));
 
-        var situation = await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token);
+        var situation = await _lab["pg01"].StandbySource.InspectAsync(_lab.Address("pg02"), Token);
         var plan = RejoinRule.Decide(situation, All);
         Assert.Equal((RejoinMethod.Rewind, fork, 1), (plan.Method, plan.Fork!.Value, plan.DiscardedTimeline!.Value));
         Assert.Equal(fork.BytesBehind(situation.Node.WalEnd!.Value), plan.DiscardedBytes);
@@ -41,11 +41,11 @@ public sealed class RejoinTests : IAsyncDisposable
 
         var began = Stopwatch.GetTimestamp();
         var progress = new List<CopyProgress>();
-        var result = await _lab["pg01"].RewindAsync(_lab.Address("pg02"), keepCopy: true, Token, progress.Add);
+        var result = await _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg02"), keepCopy: true, Token, progress.Add);
         AssertComplete(progress);
         StreamingLab.Write(string.Create(CultureInfo.InvariantCulture, $"rewound in {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms"));
         Assert.Equal(ownFiles, StreamingLab.OwnFiles(data));
-        await _lab["pg01"].StartAsync(Token);
+        await _lab["pg01"].Process.StartAsync(Token);
         await _lab.CatchesUpAsync("pg01", "pg02", Content);
         StreamingLab.Write(string.Create(CultureInfo.InvariantCulture, $"streams after {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms"));
         Assert.Equal("3ms", await _lab.QueryAsync("pg01", "SHOW deadlock_timeout"));
@@ -65,17 +65,17 @@ public sealed class RejoinTests : IAsyncDisposable
     {
         await _lab.StartAsync("", "pg01", "pg02");
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 100) AS id");
-        var shutdown = await _lab["pg01"].StopAsync(ShutdownMode.Fast, Token);
-        await _lab["pg02"].WaitForReplayAsync(shutdown.CheckpointLsn, Token);
-        await _lab["pg02"].PromoteAsync(Token);
+        var shutdown = await _lab["pg01"].Process.StopAsync(ShutdownMode.Fast, Token);
+        await _lab["pg02"].Replication.WaitForReplayAsync(shutdown.CheckpointLsn, Token);
+        await _lab["pg02"].Replication.PromoteAsync(Token);
 
-        var situation = await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token);
+        var situation = await _lab["pg01"].StandbySource.InspectAsync(_lab.Address("pg02"), Token);
         var plan = RejoinRule.Decide(situation, All);
         Assert.Equal((RejoinMethod.Follow, plan.Fork), (plan.Method, situation.Node.WalEnd));
-        await _lab["pg01"].FollowAsync(_lab.Address("pg02"), Token);
+        await _lab["pg01"].Replication.FollowAsync(_lab.Address("pg02"), Token);
         await _lab.QueryAsync("pg02", "INSERT INTO t VALUES (-1)");
         await _lab.CatchesUpAsync("pg01", "pg02", Content);
-        Assert.Equal(RejoinMethod.Follow, RejoinRule.Decide(await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token), All).Method);
+        Assert.Equal(RejoinMethod.Follow, RejoinRule.Decide(await _lab["pg01"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), All).Method);
     }
 
     [Theory]
@@ -86,13 +86,13 @@ public sealed class RejoinTests : IAsyncDisposable
     {
         await _lab.StartAsync("", "pg01", "pg02", "pg03");
         await _lab.DivergeAsync("pg03");
-        Assert.Equal(RejoinMethod.Rewind, RejoinRule.Decide(await _lab["pg03"].InspectAsync(_lab.Address("pg02"), Token), All).Method);
-        await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg03"].RewindAsync(_lab.Address("pg02"), false, Token));
-        await _lab["pg03"].StopAsync(stop, Token);
-        var plan = RejoinRule.Decide(await _lab["pg03"].InspectAsync(_lab.Address("pg02"), Token), All);
+        Assert.Equal(RejoinMethod.Rewind, RejoinRule.Decide(await _lab["pg03"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), All).Method);
+        await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg03"].StandbySource.RewindAsync(_lab.Address("pg02"), false, Token));
+        await _lab["pg03"].Process.StopAsync(stop, Token);
+        var plan = RejoinRule.Decide(await _lab["pg03"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), All);
         Assert.Equal(RejoinMethod.Rewind, plan.Method);
-        Assert.True((await _lab["pg03"].RewindAsync(_lab.Address("pg02"), false, Token)).Changed);
-        await _lab["pg03"].StartAsync(Token);
+        Assert.True((await _lab["pg03"].StandbySource.RewindAsync(_lab.Address("pg02"), false, Token)).Changed);
+        await _lab["pg03"].Process.StartAsync(Token);
         await _lab.CatchesUpAsync("pg03", "pg02", Content);
     }
 
@@ -107,14 +107,14 @@ public sealed class RejoinTests : IAsyncDisposable
         await _lab.CatchesUpAsync("pg03", "pg01", Content);
         await _lab.QueryAsync("pg03", "SELECT pg_wal_replay_pause()");
         await _lab.DivergeAsync("pg03");
-        await _lab["pg03"].StopAsync(stop, Token);
+        await _lab["pg03"].Process.StopAsync(stop, Token);
 
-        var plan = RejoinRule.Decide(await _lab["pg03"].InspectAsync(_lab.Address("pg02"), Token), All);
+        var plan = RejoinRule.Decide(await _lab["pg03"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), All);
         Assert.Equal(RejoinMethod.Rewind, plan.Method);
-        var result = await _lab["pg03"].RewindAsync(_lab.Address("pg02"), false, Token);
+        var result = await _lab["pg03"].StandbySource.RewindAsync(_lab.Address("pg02"), false, Token);
         Assert.Equal(stop == ShutdownMode.Immediate, result.Changed);
-        Assert.Equal(RejoinMethod.Follow, RejoinRule.Decide(await _lab["pg03"].InspectAsync(_lab.Address("pg02"), Token), All).Method);
-        await _lab["pg03"].StartAsync(Token);
+        Assert.Equal(RejoinMethod.Follow, RejoinRule.Decide(await _lab["pg03"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), All).Method);
+        await _lab["pg03"].Process.StartAsync(Token);
         await _lab.CatchesUpAsync("pg03", "pg02", Content);
     }
 
@@ -128,23 +128,23 @@ public sealed class RejoinTests : IAsyncDisposable
         var data = _lab.Options("pg01").DataDirectory;
         if (await _lab.QueryAsync("pg01", "SHOW data_checksums") == "on")
         {
-            await _lab["pg01"].StopAsync(ShutdownMode.Fast, Token);
+            await _lab["pg01"].Process.StopAsync(ShutdownMode.Fast, Token);
             await Fixtures.ServerProcess.RunAsServerUserAsync(Path.Combine(PostgresBinaries.Find(null), "pg_checksums"), "--disable", "--no-sync", data);
-            await _lab["pg01"].StartAsync(Token);
+            await _lab["pg01"].Process.StartAsync(Token);
         }
 
         await _lab.GiveOwnConfigurationAsync("pg01", data);
         await _lab.DivergeAsync();
-        await _lab["pg01"].KillAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
         var ownFiles = StreamingLab.OwnFiles(data);
-        var plan = RejoinRule.Decide(await _lab["pg01"].InspectAsync(_lab.Address("pg02"), Token), All);
+        var plan = RejoinRule.Decide(await _lab["pg01"].StandbySource.InspectAsync(_lab.Address("pg02"), Token), All);
         Assert.Equal(RejoinMethod.Clone, plan.Method);
-        var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].RewindAsync(_lab.Address("pg02"), false, Token));
+        var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].StandbySource.RewindAsync(_lab.Address("pg02"), false, Token));
         Assert.Contains("wal_log_hints", refused.Message, StringComparison.Ordinal);
 
         var began = Stopwatch.GetTimestamp();
         var progress = new List<CopyProgress>();
-        var result = await _lab["pg01"].CloneAsync(_lab.Address("pg02"), keepOld, null, Token, progress.Add);
+        var result = await _lab["pg01"].StandbySource.CloneAsync(_lab.Address("pg02"), keepOld, null, Token, progress.Add);
         AssertComplete(progress);
         StreamingLab.Write(string.Create(CultureInfo.InvariantCulture, $"cloned and streaming after {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms"));
         await _lab.CatchesUpAsync("pg01", "pg02", Content);
@@ -167,25 +167,25 @@ public sealed class RejoinTests : IAsyncDisposable
         await _lab.StartAsync("", "pg01", "pg02");
         await using var other = new StreamingLab(isForeign: true);
         await other.StartAsync("", "pg01");
-        await other["pg01"].StopAsync(ShutdownMode.Fast, Token);
-        var foreign = await other["pg01"].InspectAsync(_lab.Address("pg01"), Token);
+        await other["pg01"].Process.StopAsync(ShutdownMode.Fast, Token);
+        var foreign = await other["pg01"].StandbySource.InspectAsync(_lab.Address("pg01"), Token);
         Assert.Equal(RejoinMethod.Impossible, RejoinRule.Decide(foreign, All).Method);
         Assert.Equal(RejoinMethod.Clone, RejoinRule.Decide(foreign, All with { CloneAnyway = true }).Method);
-        await other["pg01"].CloneAsync(_lab.Address("pg01"), false, null, Token);
+        await other["pg01"].StandbySource.CloneAsync(_lab.Address("pg01"), false, null, Token);
         await other.StreamsAsync("pg01");
 
         // Only its configuration is left of the other one.
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 100) AS id");
-        await _lab["pg02"].StopAsync(ShutdownMode.Fast, Token);
+        await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
         var data = _lab.Options("pg02").DataDirectory;
         foreach (var directory in Directory.GetDirectories(data))
         {
             Directory.Delete(directory, recursive: true);
         }
 
-        var plan = RejoinRule.Decide(await _lab["pg02"].InspectAsync(_lab.Address("pg01"), Token), All);
+        var plan = RejoinRule.Decide(await _lab["pg02"].StandbySource.InspectAsync(_lab.Address("pg01"), Token), All);
         Assert.Equal(RejoinMethod.Clone, plan.Method);
-        await _lab["pg02"].CloneAsync(_lab.Address("pg01"), false, null, Token);
+        await _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01"), false, null, Token);
         await _lab.CatchesUpAsync("pg02", "pg01", Content);
     }
 
@@ -195,12 +195,12 @@ public sealed class RejoinTests : IAsyncDisposable
     {
         await _lab.StartAsync("", "pg01", "pg02");
         var data = _lab.Options("pg02").DataDirectory;
-        await _lab["pg02"].KillAsync(Token);
+        await _lab["pg02"].Process.KillAsync(Token);
         using var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
         socket.Bind(new UnixDomainSocketEndPoint(Path.Combine(data, ".s.PGSQL.5432")));
         File.CreateSymbolicLink(Path.Combine(data, "server.crt"), "/etc/ssl/certs/of-the-host.pem");
 
-        await _lab["pg02"].CloneAsync(_lab.Address("pg01"), false, null, Token);
+        await _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01"), false, null, Token);
 
         await _lab.StreamsAsync("pg02");
         Assert.Equal("/etc/ssl/certs/of-the-host.pem", new FileInfo(Path.Combine(data, "server.crt")).LinkTarget);
@@ -213,7 +213,7 @@ public sealed class RejoinTests : IAsyncDisposable
         await _lab.StartAsync("", "pg01", "pg02");
         Assert.Equal(
             Reason.PostgresUnavailable,
-            (await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg02"].CloneAsync(_lab.Address("pg01"), false, null, Token))).Reason);
+            (await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg02"].StandbySource.CloneAsync(_lab.Address("pg01"), false, null, Token))).Reason);
     }
 
     private static void AssertComplete(List<CopyProgress> progress)

@@ -15,20 +15,32 @@ public sealed class ReloadTests : IAsyncDisposable
     public async Task An_ignored_reload_is_an_error_that_names_file_and_line()
     {
         await _lab.StartAsync("", "pg01", "pg02");
-        await _lab["pg02"].SetAsync(new Dictionary<string, string> { ["deadlock_timeout"] = "2000ms" }, Token);
-        Assert.Equal("2s", await _lab.QueryAsync("pg02", "SHOW deadlock_timeout"));
+        await _lab["pg02"].Settings.SetAsync(new Dictionary<string, string> { ["hot_standby_feedback"] = "true" }, Token);
+        Assert.Equal("on", await _lab.QueryAsync("pg02", "SHOW hot_standby_feedback"));
         var (file, correct, place) = await BreakAsync("pg02", "postgresql.conf", "work_mem = 64 MB");
         var postmaster = (await _lab["pg02"].ProbeAsync(Token)).PostmasterPid;
-        var setting = new Dictionary<string, string> { ["hot_standby_feedback"] = "on" };
+        var setting = new Dictionary<string, string> { ["hot_standby_feedback"] = "off" };
 
-        await FailsAsync(place, () => _lab["pg02"].SetAsync(setting, Token));
-        await FailsAsync(place, () => _lab["pg02"].FollowAsync(_lab.Address("pg01") with { Host = "localhost" }, Token));
+        await FailsAsync(place, () => _lab["pg02"].Settings.SetAsync(setting, Token));
+        await FailsAsync(place, () => _lab["pg02"].Replication.FollowAsync(_lab.Address("pg01") with { Host = "localhost" }, Token));
         Assert.Equal(postmaster, (await _lab["pg02"].ProbeAsync(Token)).PostmasterPid);
 
         // postgresql.auto.conf has the value already, and the server still has to read it.
         await File.WriteAllTextAsync(file, correct, Token);
-        await _lab["pg02"].SetAsync(setting, Token);
-        Assert.Equal("on", await _lab.QueryAsync("pg02", "SHOW hot_standby_feedback"));
+        await _lab["pg02"].Settings.SetAsync(setting, Token);
+        Assert.Equal("off", await _lab.QueryAsync("pg02", "SHOW hot_standby_feedback"));
+    }
+
+    [Fact]
+    public async Task A_setting_that_the_agent_does_not_manage_is_refused_and_nothing_is_written()
+    {
+        await _lab.StartAsync("", "pg01");
+        var file = Path.Combine(_lab.Options("pg01").DataDirectory, "postgresql.auto.conf");
+        var before = await File.ReadAllTextAsync(file, Token);
+        var settings = new Dictionary<string, string> { ["hot_standby_feedback"] = "on", ["work_mem"] = "8MB" };
+
+        await FailsAsync("does not manage the setting work_mem", () => _lab["pg01"].Settings.SetAsync(settings, Token));
+        Assert.Equal(before, await File.ReadAllTextAsync(file, Token));
     }
 
     [Fact]
@@ -38,7 +50,7 @@ public sealed class ReloadTests : IAsyncDisposable
         await _lab.StartAsync("", "pg01", "pg02");
         var (_, _, place) = await BreakAsync("pg02", "postgresql.auto.conf", "work_memm = '8MB'");
 
-        await FailsAsync(place, () => _lab["pg02"].DetachFromUpstreamAsync(Token));
+        await FailsAsync(place, () => _lab["pg02"].Replication.DetachFromUpstreamAsync(Token));
         Assert.Equal(NodeState.Running, (await _lab["pg02"].ProbeAsync(Token)).State);
     }
 
@@ -56,18 +68,18 @@ public sealed class ReloadTests : IAsyncDisposable
         var before = await _lab.QueryAsync("pg02", Settings);
         var (file, correct, _) = await BreakAsync("pg02", "postgresql.conf", typo);
 
-        await _lab["pg02"].DetachFromUpstreamAsync(Token);
+        await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
         Assert.Equal(before, await _lab.QueryAsync("pg02", Settings));
         Assert.Equal("", await _lab.QueryAsync("pg02", "SHOW primary_conninfo"));
-        Assert.Equal(2, await _lab["pg02"].PromoteAsync(Token));
+        Assert.Equal(2, await _lab["pg02"].Replication.PromoteAsync(Token));
         Assert.Contains(file, (await _lab["pg02"].ProbeAsync(Token)).Evidence, StringComparison.Ordinal);
         Assert.Equal($"{correct}{typo}\n", await File.ReadAllTextAsync(file, Token));
 
         await File.WriteAllTextAsync(file, correct + "work_mem = '64MB'\n", Token);
         await _lab.ProbeUntilAsync("pg02", s => !s.Evidence.Contains("fallback", StringComparison.Ordinal));
         await Poll.UntilAsync("the corrected file is in force", async () => await _lab.QueryAsync("pg02", "SHOW work_mem") == "64MB");
-        await _lab["pg02"].StopAsync(ShutdownMode.Fast, Token);
-        await _lab["pg02"].StartAsync(Token);
+        await _lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
+        await _lab["pg02"].Process.StartAsync(Token);
         Assert.Equal(file, await _lab.QueryAsync("pg02", "SHOW config_file"));
     }
 

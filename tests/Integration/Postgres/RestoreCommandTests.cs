@@ -25,30 +25,30 @@ public sealed class RestoreCommandTests : IAsyncDisposable
         foreach (var name in standbys)
         {
             await _lab.CatchesUpAsync(name, "pg01", StreamingLab.Content);
-            await _lab[name].SetAsync(new Dictionary<string, string> { ["restore_command"] = command }, Token);
+            await _lab[name].Settings.SetAsync(new Dictionary<string, string> { ["restore_command"] = command }, Token);
         }
 
-        await _lab["pg01"].KillAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
         foreach (var name in standbys)
         {
             await Poll.UntilAsync("it asks the archive", async () =>
                 await _lab.QueryAsync(name, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'RestoreCommand'") == "1");
-            await _lab[name].DetachFromUpstreamAsync(Token).WaitAsync(Poll.Budget, Token);
+            await _lab[name].Replication.DetachFromUpstreamAsync(Token).WaitAsync(Poll.Budget, Token);
         }
 
-        Assert.Equal(2, await _lab["pg02"].PromoteAsync(Token).WaitAsync(Poll.Budget, Token));
-        await _lab["pg03"].FollowAsync(_lab.Address("pg02"), Token).WaitAsync(Poll.Budget, Token);
+        Assert.Equal(2, await _lab["pg02"].Replication.PromoteAsync(Token).WaitAsync(Poll.Budget, Token));
+        await _lab["pg03"].Replication.FollowAsync(_lab.Address("pg02"), Token).WaitAsync(Poll.Budget, Token);
         await _lab.QueryAsync("pg02", "INSERT INTO t VALUES (0)");
         await _lab.CatchesUpAsync("pg03", "pg02", StreamingLab.Content);
         Assert.Equal("101", await _lab.QueryAsync("pg03", "SELECT count(*) FROM t"));
 
         // The hold counts for the agent that suspended it; its successor knows of none. ALTER SYSTEM rewrites the file meanwhile.
-        await _lab["pg03"].ResumeRestoreCommandAsync(TimeSpan.FromHours(1), Token);
+        await _lab["pg03"].Archive.ResumeRestoreCommandAsync(TimeSpan.FromHours(1), Token);
         await _lab.QueryAsync("pg03", "ALTER SYSTEM SET work_mem = '5MB'");
-        Assert.Equal(LocalPostgresServer.SuspendedRestoreCommand, await _lab.QueryAsync("pg03", Show));
+        Assert.Equal(RestoreCommandOverride.SuspendedRestoreCommand, await _lab.QueryAsync("pg03", Show));
         foreach (var name in standbys)
         {
-            await _lab.Reopen(name).ResumeRestoreCommandAsync(TimeSpan.FromHours(1), Token);
+            await _lab.Reopen(name).Archive.ResumeRestoreCommandAsync(TimeSpan.FromHours(1), Token);
             await Poll.UntilAsync("the user's command is in force", async () => await _lab.QueryAsync(name, Show) == command);
         }
     }
@@ -58,13 +58,13 @@ public sealed class RestoreCommandTests : IAsyncDisposable
     public async Task A_former_primary_streams_without_asking_the_archive()
     {
         await _lab.StartAsync("", "pg01", "pg02");
-        Assert.False(await _lab["pg01"].SuspendRestoreCommandAsync(Token));
-        await _lab["pg01"].SetAsync(new Dictionary<string, string> { ["restore_command"] = "sleep 600" }, Token);
-        var shutdown = await _lab["pg01"].StopAsync(ShutdownMode.Fast, Token);
-        await _lab["pg02"].WaitForReplayAsync(shutdown.CheckpointLsn, Token);
-        await _lab["pg02"].PromoteAsync(Token);
+        Assert.False(await _lab["pg01"].Archive.SuspendRestoreCommandAsync(Token));
+        await _lab["pg01"].Settings.SetAsync(new Dictionary<string, string> { ["restore_command"] = "sleep 600" }, Token);
+        var shutdown = await _lab["pg01"].Process.StopAsync(ShutdownMode.Fast, Token);
+        await _lab["pg02"].Replication.WaitForReplayAsync(shutdown.CheckpointLsn, Token);
+        await _lab["pg02"].Replication.PromoteAsync(Token);
 
-        await _lab["pg01"].FollowAsync(_lab.Address("pg02"), Token).WaitAsync(Poll.Budget, Token);
+        await _lab["pg01"].Replication.FollowAsync(_lab.Address("pg02"), Token).WaitAsync(Poll.Budget, Token);
         await _lab.CatchesUpAsync("pg01", "pg02", "SELECT 1");
     }
 }

@@ -29,7 +29,7 @@ public sealed class ServerInspectionTests
         var server = lab.Reopen("pg01", o => o with { User = "agent" });
         await File.AppendAllTextAsync(InData(lab, "postgresql.conf"), "primary_conninfo = user=a secret\n", Token);
 
-        var found = await server.InspectServerAsync([], Token);
+        var found = await server.Inspection.InspectServerAsync([], Token);
         Assert.Contains("permission denied", found.ConfigurationUnread, StringComparison.Ordinal);
         Assert.Matches(@"syntax error in file .*postgresql.conf. line \d+$", Assert.Single(found.ConfigurationErrors));
 
@@ -37,7 +37,7 @@ public sealed class ServerInspectionTests
             GRANT SELECT ON pg_file_settings, pg_hba_file_rules TO agent;
             GRANT EXECUTE ON FUNCTION pg_show_all_file_settings(), pg_hba_file_rules() TO agent;
             """);
-        Assert.Null((await server.InspectServerAsync([], Token)).ConfigurationUnread);
+        Assert.Null((await server.Inspection.InspectServerAsync([], Token)).ConfigurationUnread);
     }
 
     [Fact]
@@ -59,12 +59,12 @@ public sealed class ServerInspectionTests
         // libpq ignores a file that others can read.
         DurableFile.Write(passwords, "*:*:replication:replicator:hush\n", UnixFileMode.UserRead | UnixFileMode.OtherRead, PostgresLab.Account);
         Assert.Contains("has group or world access", (await TryAsync()).Error, StringComparison.Ordinal);
-        await server.SetAsync(new Dictionary<string, string> { ["primary_conninfo"] = "password=hush" }, Token);
+        await server.Settings.SetAsync(new Dictionary<string, string> { ["primary_conninfo"] = "password=hush" }, Token);
         Assert.Null((await TryAsync()).Error);
-        await server.SetAsync(new Dictionary<string, string> { ["primary_conninfo"] = "sslpassword=hush" }, Token);
+        await server.Settings.SetAsync(new Dictionary<string, string> { ["primary_conninfo"] = "sslpassword=hush" }, Token);
         Assert.False((await TryAsync()).Tried);
 
-        async Task<ConnectionTrial> TryAsync() => Assert.Single((await server.InspectServerAsync([lab.Address("pg01")], Token)).Connections);
+        async Task<ConnectionTrial> TryAsync() => Assert.Single((await server.Inspection.InspectServerAsync([lab.Address("pg01")], Token)).Connections);
     }
 
     [Fact]
@@ -85,10 +85,10 @@ public sealed class ServerInspectionTests
             var (certificate, key) = authority.Issue("pg01", hosts, TimeSpan.FromDays(1));
             Write(InData(lab, "server.crt"), certificate);
             Write(InData(lab, "server.key"), key);
-            await server.StopAsync(ShutdownMode.Fast, Token);
-            await server.SetAsync(new Dictionary<string, string> { ["ssl"] = "on" }, Token);
-            await server.StartAsync(Token);
-            return Assert.Single((await server.InspectServerAsync([lab.Address("pg01")], Token)).Connections).Error;
+            await server.Process.StopAsync(ShutdownMode.Fast, Token);
+            await File.AppendAllTextAsync(Path.Combine(lab.Options("pg01").DataDirectory, "postgresql.conf"), "ssl = on\n", Token);
+            await server.Process.StartAsync(Token);
+            return Assert.Single((await server.Inspection.InspectServerAsync([lab.Address("pg01")], Token)).Connections).Error;
         }
     }
 
@@ -114,7 +114,7 @@ public sealed class ServerInspectionTests
         Write(settings, (await File.ReadAllTextAsync(settings, Token)).Replace("max_connections = 50", "", StringComparison.Ordinal));
         Assert.Empty(await ErrorsAsync(settings, ""));
         File.Delete(access);
-        var last = await lab["pg01"].InspectServerAsync([], Token);
+        var last = await lab["pg01"].Inspection.InspectServerAsync([], Token);
         Assert.Contains(access, Assert.Single(last.ConfigurationErrors), StringComparison.Ordinal);
         Assert.All(last.FileSystems, f => Assert.InRange(f.Available, 1, f.Size));
         Assert.Empty((await lab["pg01"].ProbeAsync(Token)).PendingSettings);
@@ -123,7 +123,7 @@ public sealed class ServerInspectionTests
         {
             var before = await File.ReadAllTextAsync(file, Token);
             Write(file, $"{before}{line}\n");
-            var found = await lab["pg01"].InspectServerAsync([], Token);
+            var found = await lab["pg01"].Inspection.InspectServerAsync([], Token);
             Write(file, before);
             Assert.Null(found.ConfigurationUnread);
             return found.ConfigurationErrors;

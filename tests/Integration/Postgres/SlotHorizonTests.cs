@@ -17,11 +17,11 @@ public sealed class SlotHorizonTests
     {
         await using var lab = new StreamingLab();
         await lab.StartAsync("hot_standby_feedback = on\nautovacuum = off\nwal_keep_size = 0\nmin_wal_size = 32MB\nmax_wal_size = 32MB", "pg01", "pg02");
-        await lab["pg01"].EnsureSlotsAsync(["pg02"], Token);
-        await lab["pg02"].FollowAsync(lab.Address("pg01", Own), Token);
+        await lab["pg01"].Slots.EnsureSlotsAsync(["pg02"], Token);
+        await lab["pg02"].Replication.FollowAsync(lab.Address("pg01", Own), Token);
         await lab.ProbeUntilAsync("pg01", s => s.Slots.Any(slot => slot is { Active: true, XminAge: not null }));
         await ApplyAsync(TimeSpan.Zero);
-        await lab["pg02"].StopAsync(ShutdownMode.Fast, Token);
+        await lab["pg02"].Process.StopAsync(ShutdownMode.Fast, Token);
         var before = (await lab.ProbeUntilAsync("pg01", s => !s.Slots.Any(slot => slot.Active))).Slots.Single(s => s.Name == Own);
 
         // A slot that was created now would start several segments too late.
@@ -37,14 +37,14 @@ public sealed class SlotHorizonTests
         Assert.Equal([before with { XminAge = null }], (await lab["pg01"].ProbeAsync(Token)).Slots);
         Assert.Equal("0", await VacuumAsync());
         await WriteSegmentsAsync();
-        await lab["pg02"].StartAsync(Token);
+        await lab["pg02"].Process.StartAsync(Token);
         await lab.CatchesUpAsync("pg02", "pg01", StreamingLab.Content);
 
         async Task ApplyAsync(TimeSpan idle)
         {
             foreach (var change in SlotHorizon.Changes(new RejoinConfig(), await lab["pg01"].ProbeAsync(Token), _ => idle))
             {
-                Assert.True(await lab["pg01"].ChangeSlotAsync(change, Token), change.ToString());
+                Assert.True(await lab["pg01"].Slots.ChangeSlotAsync(change, Token), change.ToString());
             }
         }
 
@@ -53,7 +53,7 @@ public sealed class SlotHorizonTests
             for (var i = 0; i < 3; i++)
             {
                 await lab.QueryAsync("pg01", "SELECT pg_switch_wal()");
-                await lab["pg01"].CheckpointAsync(Token);
+                await lab["pg01"].Queries.CheckpointAsync(Token);
             }
         }
 
@@ -71,9 +71,9 @@ public sealed class SlotHorizonTests
         await lab.StartAsync("wal_level = replica", "pg01", "pg02");
         await lab.QueryAsync("pg01", "ALTER SYSTEM SET wal_level = logical");
         await RestartAsync("pg01");
-        await lab["pg01"].EnsureSlotsAsync(["pg02"], Token);
+        await lab["pg01"].Slots.EnsureSlotsAsync(["pg02"], Token);
         await lab.QueryAsync("pg01", "SELECT pg_create_logical_replication_slot('reports', 'pgoutput', failover => true)::text");
-        await lab["pg02"].FollowAsync(lab.Address("pg01", Own), Token);
+        await lab["pg02"].Replication.FollowAsync(lab.Address("pg01", Own), Token);
         await lab.ProbeUntilAsync("pg02", s => s.State == NodeState.Running && s.UpstreamSlot == Own);
 
         await ApplyAsync();
@@ -86,15 +86,15 @@ public sealed class SlotHorizonTests
         await Poll.UntilAsync("the standby has a copy of the slot", async () =>
             await lab.QueryAsync("pg02", "SELECT slot_name::text FROM pg_replication_slots WHERE synced") == "reports");
 
-        async Task ApplyAsync() => await lab["pg02"].SetAsync(
+        async Task ApplyAsync() => await lab["pg02"].Settings.SetAsync(
             LogicalSlots.MissingSettings(
                 new ClusterConfig { Name = "c" }, await lab["pg02"].ProbeAsync(Token), (await lab["pg01"].ProbeAsync(Token)).Slots),
             Token);
 
         async Task RestartAsync(string name)
         {
-            await lab[name].StopAsync(ShutdownMode.Fast, Token);
-            await lab[name].StartAsync(Token);
+            await lab[name].Process.StopAsync(ShutdownMode.Fast, Token);
+            await lab[name].Process.StartAsync(Token);
         }
     }
 }

@@ -37,12 +37,12 @@ internal sealed class StreamingLab : IAsyncDisposable
         var primary = await _lab.CreatePrimaryAsync(names[0], settings);
         _options[names[0]] = primary;
         _servers[names[0]] = _lab.Open(primary);
-        await _servers[names[0]].StartAsync(Token);
+        await _servers[names[0]].Process.StartAsync(Token);
         foreach (var name in names[1..])
         {
             _options[name] = await _lab.CreateBackupAsync(name, primary);
             _servers[name] = _lab.Open(_options[name]);
-            await _servers[name].FollowAsync(Address(names[0]), Token);
+            await _servers[name].Replication.FollowAsync(Address(names[0]), Token);
             await StreamsAsync(name);
         }
     }
@@ -77,7 +77,7 @@ internal sealed class StreamingLab : IAsyncDisposable
         await QueryAsync("pg01", "CREATE TABLE only_here AS SELECT generate_series(1, 1000) AS id");
         var level = Lsn.Parse((await QueryAsync("pg01", "SELECT pg_current_wal_flush_lsn()::text"))!);
         await ProbeUntilAsync("pg02", s => s.ReplayLsn >= level);
-        var standby = await this["pg02"].DetachFromUpstreamAsync(Token);
+        var standby = await this["pg02"].Replication.DetachFromUpstreamAsync(Token);
         await QueryAsync("pg01", "DELETE FROM t WHERE id % 3 = 0");
         await QueryAsync("pg01", "INSERT INTO t SELECT generate_series(100001, 120000)");
         await QueryAsync("pg01", "DROP TABLE only_here");
@@ -88,11 +88,11 @@ internal sealed class StreamingLab : IAsyncDisposable
             await ProbeUntilAsync(name, s => s.Lsn >= ahead && (s.ReplayPaused || s.ReplayLsn >= ahead));
         }
 
-        await this["pg02"].PromoteAsync(Token);
+        await this["pg02"].Replication.PromoteAsync(Token);
         await QueryAsync("pg02", "UPDATE t SET id = -id WHERE id % 2 = 0");
         await QueryAsync("pg02", "CREATE TABLE gained AS SELECT generate_series(1, 1000) AS id");
         Assert.True(ahead > standby.ReceivedLsn);
-        return (await this["pg02"].InspectAsync(Address("pg02"), Token)).Node.History.Switches[^1].Lsn;
+        return (await this["pg02"].StandbySource.InspectAsync(Address("pg02"), Token)).Node.History.Switches[^1].Lsn;
     }
 
     /// <summary>Gives a node configuration that no other has, and its future source a file that it must not get.</summary>
@@ -112,7 +112,7 @@ internal sealed class StreamingLab : IAsyncDisposable
 
     /// <summary>All of a node's own files with their content, but for what following changes.</summary>
     internal static string OwnFiles(string data) => string.Join('\n', NodeFiles.Find(data)
-        .Where(file => file != PostgresAutoConf.FileName && file != LocalPostgresServer.DetachedConnectionFile)
+        .Where(file => file != ServerSettings.FileName && file != UpstreamConfig.DetachedConnectionFile)
         .Select(file => $"{file}: {File.ReadAllText(Path.Combine(data, file))}"));
 
     public ValueTask DisposeAsync() => _lab.DisposeAsync();

@@ -31,24 +31,24 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
             await _lab.ProbeUntilAsync("pg02", s => s.Lsn >= flushed);
 
             var began = Stopwatch.GetTimestamp();
-            var standby = await _lab["pg02"].DetachFromUpstreamAsync(Token);
+            var standby = await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
             var seal = Stopwatch.GetElapsedTime(began).TotalMilliseconds;
             Assert.Equal(1, standby.Timeline);
             Assert.True(standby.ReceivedLsn >= flushed, $"{standby} is before {flushed}");
             Assert.Equal("0", await _lab.QueryAsync("pg02", "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'walreceiver'"));
-            Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].DetachFromUpstreamAsync(Token)).ReceivedLsn);
+            Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token)).ReceivedLsn);
 
             began = Stopwatch.GetTimestamp();
-            await _lab["pg02"].FollowAsync(_lab.Address("pg01"), Token);
+            await _lab["pg02"].Replication.FollowAsync(_lab.Address("pg01"), Token);
             await _lab.StreamsAsync("pg02");
             times.Add((seal, Stopwatch.GetElapsedTime(began).TotalMilliseconds));
         }
 
-        var last = await _lab["pg02"].DetachFromUpstreamAsync(Token);
+        var last = await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
         var promoting = Stopwatch.GetTimestamp();
-        Assert.Equal(2, await _lab["pg02"].PromoteAsync(Token));
+        Assert.Equal(2, await _lab["pg02"].Replication.PromoteAsync(Token));
         var promoted = Stopwatch.GetElapsedTime(promoting).TotalMilliseconds;
-        Assert.Equal(last.ReceivedLsn, (await _lab["pg02"].InspectAsync(_lab.Address("pg01"), Token)).Node.History.BeginOf(2));
+        Assert.Equal(last.ReceivedLsn, (await _lab["pg02"].StandbySource.InspectAsync(_lab.Address("pg01"), Token)).Node.History.BeginOf(2));
         StreamingLab.Write(string.Create(
             CultureInfo.InvariantCulture,
             $"retry {retryInterval}: seal {Median(times.Select(t => t.Seal)):0.0} ms (max {times.Max(t => t.Seal):0.0}), follow until streaming {Median(times.Select(t => t.Follow)):0} ms (max {times.Max(t => t.Follow):0}), promote {promoted:0} ms"));
@@ -63,7 +63,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
     public async Task After_the_seal_no_commit_is_acknowledged_and_everything_acknowledged_was_received()
     {
         await _lab.StartAsync("", "pg01", "pg02");
-        await _lab["pg01"].SetSynchronousStandbysAsync("FIRST 1 (pg02)", Token);
+        await _lab["pg01"].Settings.SetSynchronousStandbysAsync("FIRST 1 (pg02)", Token);
         await _lab.QueryAsync("pg01", "CREATE TABLE t (writer int, id int)");
         for (var round = 0; round < 5; round++)
         {
@@ -72,7 +72,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
             var writers = Enumerable.Range(0, acknowledged.Length).Select(writer => WriteAsync(writer, acknowledged, stop.Token)).ToList();
             await Fixtures.Poll.UntilAsync("every writer writes", () => acknowledged.All(count => count > 20));
 
-            var standby = await _lab["pg02"].DetachFromUpstreamAsync(Token);
+            var standby = await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
             var after = acknowledged.ToArray();
             await Fixtures.Poll.UntilAsync("every writer waits for the standby", async () =>
                 await _lab.QueryAsync("pg01", "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'") == "4");
@@ -85,9 +85,9 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
                     (await _lab.QueryAsync("pg02", $"SELECT count(*) FROM t WHERE writer = {writer}"))!, CultureInfo.InvariantCulture));
             }
 
-            Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].DetachFromUpstreamAsync(Token)).ReceivedLsn);
+            Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token)).ReceivedLsn);
             await stop.CancelAsync();
-            await _lab["pg02"].FollowAsync(_lab.Address("pg01"), Token);
+            await _lab["pg02"].Replication.FollowAsync(_lab.Address("pg01"), Token);
             await _lab.StreamsAsync("pg02");
             await Task.WhenAll(writers);
             await _lab.QueryAsync("pg01", "TRUNCATE t");
@@ -115,7 +115,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         }
 
         var began = Stopwatch.GetTimestamp();
-        var standby = await _lab["pg02"].DetachFromUpstreamAsync(Token);
+        var standby = await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
         StreamingLab.Write(string.Create(CultureInfo.InvariantCulture, $"{how}: {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0} ms, {standby}"));
         Assert.True(Stopwatch.GetElapsedTime(began) < TimeSpan.FromSeconds(5));
         await _lab.QueryAsync("pg01", "INSERT INTO t VALUES (-1)");
@@ -124,7 +124,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
             Assert.True(standby.ReceivedLsn >= flushed && standby.ReplayedLsn < flushed, $"{standby}, primary {flushed}");
         }
 
-        Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].DetachFromUpstreamAsync(Token)).ReceivedLsn);
+        Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token)).ReceivedLsn);
         Assert.Equal("0", await _lab.QueryAsync("pg02", "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'walreceiver'"));
     }
 
@@ -137,21 +137,21 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT generate_series(1, 100000) AS id");
         var flushed = Lsn.Parse((await _lab.QueryAsync("pg01", "SELECT pg_current_wal_flush_lsn()::text"))!);
         await _lab.ProbeUntilAsync("pg02", s => s.Lsn >= flushed);
-        await _lab["pg01"].KillAsync(Token);
-        await _lab["pg02"].KillAsync(Token);
-        await _lab["pg02"].StartAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
+        await _lab["pg02"].Process.KillAsync(Token);
+        await _lab["pg02"].Process.StartAsync(Token);
 
         var status = await _lab["pg02"].ProbeAsync(Token);
         Assert.Equal("", await _lab.QueryAsync("pg02", "SELECT pg_last_wal_receive_lsn()::text"));
         Assert.True(status.State == NodeState.NotStreaming && status.Lsn >= flushed && status.ReplayLsn < flushed, $"{status}, primary {flushed}");
-        var standby = await _lab["pg02"].DetachFromUpstreamAsync(Token);
+        var standby = await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
         Assert.Equal((status.Lsn, true), (standby.ReceivedLsn, standby.ReplayedLsn < flushed));
         Assert.Equal(status.Lsn, (await _lab["pg02"].ProbeAsync(Token)).Lsn);
 
         // A promotion replays all of it.
-        Assert.Equal(2, await _lab["pg02"].PromoteAsync(Token));
+        Assert.Equal(2, await _lab["pg02"].Replication.PromoteAsync(Token));
         Assert.Equal("100000", await _lab.QueryAsync("pg02", "SELECT count(*) FROM t"));
-        Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].InspectAsync(_lab.Address("pg02"), Token)).Node.History.BeginOf(2));
+        Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].StandbySource.InspectAsync(_lab.Address("pg02"), Token)).Node.History.BeginOf(2));
     }
 
     [Theory]
@@ -179,9 +179,9 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
 
         await Fixtures.Poll.UntilAsync("replay waits for the reader", async () => await _lab.QueryAsync(
             "pg02", "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'startup' AND (wait_event_type = 'Lock' OR wait_event LIKE 'RecoveryConflict%')") == "1");
-        await _lab["pg02"].DetachFromUpstreamAsync(Token);
+        await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
 
-        Assert.Equal(2, await _lab["pg02"].PromoteAsync(Token).WaitAsync(TimeSpan.FromSeconds(30), Token));
+        Assert.Equal(2, await _lab["pg02"].Replication.PromoteAsync(Token).WaitAsync(TimeSpan.FromSeconds(30), Token));
         await using var again = new NpgsqlCommand("SELECT count(*) FROM other", other);
         Assert.Equal(1L, await again.ExecuteScalarAsync(Token));
     }
@@ -202,9 +202,9 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         await _lab.QueryAsync("pg01", "DROP TABLE flushed");
         await Fixtures.Poll.UntilAsync("replay waits for the pin", async () => await _lab.QueryAsync(
             "pg02", "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event_type LIKE 'Buffer%'") == "1");
-        await _lab["pg02"].DetachFromUpstreamAsync(Token);
+        await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
 
-        Assert.Equal(2, await _lab["pg02"].PromoteAsync(Token).WaitAsync(Fixtures.Poll.Budget, Token));
+        Assert.Equal(2, await _lab["pg02"].Replication.PromoteAsync(Token).WaitAsync(Fixtures.Poll.Budget, Token));
     }
 
     /// <summary>What the seal watches has names that could change with a version.</summary>
@@ -220,23 +220,23 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         await lab.CatchesUpAsync("pg02", "pg01", StreamingLab.Content);
         foreach (var name in new[] { "pg01", "pg02" })
         {
-            await lab[name].EnsureSlotsAsync(["pg03"], Token);
+            await lab[name].Slots.EnsureSlotsAsync(["pg03"], Token);
         }
 
-        await lab["pg02"].AdvanceSlotsAsync((await lab["pg01"].ProbeAsync(Token)).Slots, Token);
+        await lab["pg02"].Slots.AdvanceSlotsAsync((await lab["pg01"].ProbeAsync(Token)).Slots, Token);
         for (var i = 0; i < 3; i++)
         {
-            var standby = await lab["pg02"].DetachFromUpstreamAsync(Token);
+            var standby = await lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
             Assert.Equal(1, standby.Timeline);
             await lab.QueryAsync("pg01", $"INSERT INTO t VALUES ({i})");
-            Assert.Equal(standby.ReceivedLsn, (await lab["pg02"].DetachFromUpstreamAsync(Token)).ReceivedLsn);
-            await lab["pg02"].FollowAsync(lab.Address("pg01"), Token);
+            Assert.Equal(standby.ReceivedLsn, (await lab["pg02"].Replication.DetachFromUpstreamAsync(Token)).ReceivedLsn);
+            await lab["pg02"].Replication.FollowAsync(lab.Address("pg01"), Token);
             await lab.CatchesUpAsync("pg02", "pg01", StreamingLab.Content);
         }
 
-        await lab["pg02"].DetachFromUpstreamAsync(Token);
-        Assert.Equal(2, await lab["pg02"].PromoteAsync(Token));
-        await lab["pg01"].KillAsync(Token);
+        await lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
+        Assert.Equal(2, await lab["pg02"].Replication.PromoteAsync(Token));
+        await lab["pg01"].Process.KillAsync(Token);
     }
 
     [Fact]
@@ -246,19 +246,19 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         await _lab.StartAsync("", "pg01", "pg02");
         var autoConf = Path.Combine(_lab.Options("pg02").DataDirectory, PostgresAutoConfName);
         await _lab.QueryAsync("pg02", "ALTER SYSTEM SET primary_conninfo = 'host=127.0.0.1 port=1 user=postgres sslmode=prefer keepalives_idle=7'");
-        await _lab["pg02"].FollowAsync(_lab.Address("pg01"), Token);
+        await _lab["pg02"].Replication.FollowAsync(_lab.Address("pg01"), Token);
         await _lab.StreamsAsync("pg02");
-        await _lab["pg01"].KillAsync(Token);
-        var standby = await _lab["pg02"].DetachFromUpstreamAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
+        var standby = await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
         Assert.Contains("primary_conninfo = ''", await File.ReadAllTextAsync(autoConf, Token), StringComparison.Ordinal);
 
-        await _lab["pg01"].StartAsync(Token);
+        await _lab["pg01"].Process.StartAsync(Token);
         await _lab.QueryAsync("pg01", "CREATE TABLE t AS SELECT 1 AS id");
-        Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].DetachFromUpstreamAsync(Token)).ReceivedLsn);
-        await _lab["pg02"].FollowAsync(_lab.Address("pg01"), Token);
+        Assert.Equal(standby.ReceivedLsn, (await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token)).ReceivedLsn);
+        await _lab["pg02"].Replication.FollowAsync(_lab.Address("pg01"), Token);
         await _lab.CatchesUpAsync("pg02", "pg01", "SELECT count(*) FROM t");
         Assert.Contains("keepalives_idle=7", await _lab.QueryAsync("pg02", "SHOW primary_conninfo"), StringComparison.Ordinal);
-        Assert.False(File.Exists(Path.Combine(_lab.Options("pg02").DataDirectory, LocalPostgresServer.DetachedConnectionFile)));
+        Assert.False(File.Exists(Path.Combine(_lab.Options("pg02").DataDirectory, UpstreamConfig.DetachedConnectionFile)));
     }
 
     [Fact]
@@ -266,17 +266,17 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
     public async Task A_standby_without_its_primary_is_on_the_timeline_that_it_received_last()
     {
         await _lab.StartAsync("", "pg01", "pg02", "pg03");
-        await _lab["pg02"].DetachFromUpstreamAsync(Token);
-        var timeline = await _lab["pg02"].PromoteAsync(Token);
-        await _lab["pg03"].FollowAsync(_lab.Address("pg02"), Token);
+        await _lab["pg02"].Replication.DetachFromUpstreamAsync(Token);
+        var timeline = await _lab["pg02"].Replication.PromoteAsync(Token);
+        await _lab["pg03"].Replication.FollowAsync(_lab.Address("pg02"), Token);
         await _lab.QueryAsync("pg02", "CREATE TABLE t AS SELECT 1 AS id");
         await _lab.CatchesUpAsync("pg03", "pg02", "SELECT count(*) FROM t");
 
-        await _lab["pg02"].KillAsync(Token);
+        await _lab["pg02"].Process.KillAsync(Token);
 
         // Elections compare it, and the control file says the old one until a restart point or the background writer.
         Assert.Equal(timeline, (await _lab.ProbeUntilAsync("pg03", s => s.State == NodeState.NotStreaming)).Timeline);
-        Assert.Equal(timeline, (await _lab["pg03"].DetachFromUpstreamAsync(Token)).Timeline);
+        Assert.Equal(timeline, (await _lab["pg03"].Replication.DetachFromUpstreamAsync(Token)).Timeline);
     }
 
     [Fact]
@@ -285,10 +285,10 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         await _lab.StartAsync("", "pg01");
         var autoConf = Path.Combine(_lab.Options("pg01").DataDirectory, PostgresAutoConfName);
         var before = await File.ReadAllTextAsync(autoConf, Token);
-        var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].DetachFromUpstreamAsync(Token));
+        var refused = await Assert.ThrowsAsync<PgClusterException>(() => _lab["pg01"].Replication.DetachFromUpstreamAsync(Token));
         Assert.Equal(Reason.PostgresUnavailable, refused.Reason);
         Assert.Equal(before, await File.ReadAllTextAsync(autoConf, Token));
-        Assert.False(File.Exists(Path.Combine(_lab.Options("pg01").DataDirectory, LocalPostgresServer.DetachedConnectionFile)));
+        Assert.False(File.Exists(Path.Combine(_lab.Options("pg01").DataDirectory, UpstreamConfig.DetachedConnectionFile)));
     }
 
     [Fact]
@@ -302,13 +302,13 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
         var writers = Enumerable.Range(0, acknowledged.Length).Select(writer => WriteAsync(writer, acknowledged, stop.Token)).ToList();
         await Fixtures.Poll.UntilAsync("every writer writes", () => acknowledged.All(count => count > 20));
         var began = Stopwatch.GetTimestamp();
-        await _lab["pg01"].KillAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
         StreamingLab.Write(string.Create(CultureInfo.InvariantCulture, $"killed after {Stopwatch.GetElapsedTime(began).TotalMilliseconds:0.0} ms"));
         Assert.Empty(DataDirectoryProcesses.FindAll(_lab.Options("pg01").DataDirectory));
         Assert.Equal(NodeState.Crashed, (await _lab["pg01"].ProbeAsync(Token)).State);
         await Task.WhenAll(writers);
-        await _lab["pg01"].KillAsync(Token);
-        await _lab["pg01"].StartAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
+        await _lab["pg01"].Process.StartAsync(Token);
     }
 
     [Fact]
@@ -321,7 +321,7 @@ public sealed class UpstreamDetachmentTests : IAsyncDisposable
             process.Signal(UnixSignal.Stop);
         }
 
-        await _lab["pg01"].KillAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
         Assert.Empty(DataDirectoryProcesses.FindAll(_lab.Options("pg01").DataDirectory));
     }
 

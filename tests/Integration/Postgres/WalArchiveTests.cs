@@ -50,7 +50,7 @@ public sealed class WalArchiveTests : IAsyncDisposable
         var missing = await SwitchAsync("pg01");
         if (hasRestoreCommand)
         {
-            await _lab["pg02"].SetAsync(new Dictionary<string, string> { ["restore_command"] = Archive.RestoreCommand }, Token);
+            await _lab["pg02"].Settings.SetAsync(new Dictionary<string, string> { ["restore_command"] = Archive.RestoreCommand }, Token);
         }
 
         await FailOverAsync();
@@ -59,7 +59,7 @@ public sealed class WalArchiveTests : IAsyncDisposable
             await File.WriteAllTextAsync(Path.Combine(Archive.Directory, twice), "half", Token);
         }
 
-        await _lab["pg02"].ResumeRestoreCommandAsync(TimeSpan.Zero, Token);
+        await _lab["pg02"].Archive.ResumeRestoreCommandAsync(TimeSpan.Zero, Token);
         await UntilArchivedAsync();
         Assert.Contains(missing, Archive.Files);
         var status = await _lab["pg02"].ProbeAsync(Token);
@@ -75,12 +75,12 @@ public sealed class WalArchiveTests : IAsyncDisposable
         string[] missing = [await SwitchAsync("pg01"), await SwitchAsync("pg01")];
         await LearnAsync();
         await _lab.CatchesUpAsync("pg02", "pg01", "SELECT 1");
-        await _lab["pg01"].KillAsync(Token);
-        await _lab["pg02"].PromoteAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
+        await _lab["pg02"].Replication.PromoteAsync(Token);
         await _lab["pg02"].ProbeAsync(Token);
         await Poll.UntilAsync("the archiver has failed repeatedly", async () =>
         {
-            await _lab["pg02"].WatchInheritedWalAsync(Token);
+            await _lab["pg02"].Archive.WatchInheritedWalAsync(Token);
             await SwitchAsync("pg02");
             await Task.Delay(500, Token);
             return await _lab.QueryAsync("pg02", "SELECT failed_count > 4 FROM pg_stat_archiver") == "True";
@@ -118,7 +118,7 @@ public sealed class WalArchiveTests : IAsyncDisposable
         var missing = await SwitchAsync("pg01");
         await SwitchAsync("pg01");
         await _lab.CatchesUpAsync("pg02", "pg01", "SELECT 1");
-        _lab["pg02"].RecordArchivePosition(Lsn.Parse("FF/0"));
+        _lab["pg02"].Archive.RecordArchivePosition(Lsn.Parse("FF/0"));
 
         await FailOverAsync();
         await UntilArchivedAsync();
@@ -137,11 +137,11 @@ public sealed class WalArchiveTests : IAsyncDisposable
         await _lab.QueryAsync("pg01", "CREATE TABLE last_segment ()");
         await _lab["pg01"].ProbeAsync(Token);
 
-        Assert.True((await _lab["pg01"].StopAsync(ShutdownMode.Fast, Token).WaitAsync(Poll.Budget, Token)).Clean);
+        Assert.True((await _lab["pg01"].Process.StopAsync(ShutdownMode.Fast, Token).WaitAsync(Poll.Budget, Token)).Clean);
         var waiting = ArchiveQueue.Waiting(_lab.Options("pg01").DataDirectory);
         Archive.Release();
         await Poll.UntilAsync("the command has outlived its archiver", () => Archive.Files.Contains(running));
-        await _lab["pg01"].StartAsync(Token);
+        await _lab["pg01"].Process.StartAsync(Token);
         await UntilArchivedAsync("pg01");
         Assert.Equal(2, waiting.Intersect(Archive.Files).Count());
     }
@@ -151,14 +151,14 @@ public sealed class WalArchiveTests : IAsyncDisposable
     private Task<string> SwitchAsync(string node) => _lab.QueryAsync(node, TestArchive.SwitchSql)!;
 
     private async Task LearnAsync() =>
-        _lab["pg02"].RecordArchivePosition(ArchiveRule.PositionFor(await _lab["pg02"].ProbeAsync(Token), await _lab["pg01"].ProbeAsync(Token))!.Value);
+        _lab["pg02"].Archive.RecordArchivePosition(ArchiveRule.PositionFor(await _lab["pg02"].ProbeAsync(Token), await _lab["pg01"].ProbeAsync(Token))!.Value);
 
     private async Task FailOverAsync()
     {
         await _lab.CatchesUpAsync("pg02", "pg01", "SELECT 1");
-        await _lab["pg01"].KillAsync(Token);
+        await _lab["pg01"].Process.KillAsync(Token);
         Archive.Release();
-        await _lab["pg02"].PromoteAsync(Token);
+        await _lab["pg02"].Replication.PromoteAsync(Token);
     }
 
     /// <summary>Does what the agent does, until the archive position has passed all that was written before.</summary>
@@ -167,7 +167,7 @@ public sealed class WalArchiveTests : IAsyncDisposable
         var written = (await _lab[node].ProbeAsync(Token)).Lsn!.Value;
         await Poll.UntilAsync("the archiver has caught up", async () =>
         {
-            await _lab[node].WatchInheritedWalAsync(Token);
+            await _lab[node].Archive.WatchInheritedWalAsync(Token);
             var status = await _lab[node].ProbeAsync(Token);
             return status.ArchiveBacklog == 0 && status.Archive!.Position!.Value.BytesBehind(written) < status.Archive.SegmentBytes;
         });

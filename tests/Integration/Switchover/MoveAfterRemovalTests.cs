@@ -107,7 +107,7 @@ public sealed class MoveAfterRemovalTests(MoveAfterRemovalTests.Lab lab) : IClas
             await KillAsync("agent-pg02");
 
             var other = await _servers.CreatePrimaryAsync("other", $"port = {port}") with { Port = port };
-            await _servers.Open(other).StartAsync(Token);
+            await _servers.Open(other).Process.StartAsync(Token);
             var verifier = await TwoDatabases.ScalarAsync<string>(
                 LibpqUri.Parse(Info.Servers[0].Uri).ToConnectionString().ConnectionString, "SELECT rolpassword FROM pg_authid WHERE rolname = 'app'");
             await PostgresLab.QueryAsync(other, $"CREATE ROLE app LOGIN PASSWORD '{verifier}'");

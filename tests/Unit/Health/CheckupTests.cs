@@ -34,7 +34,7 @@ public sealed class CheckupTests
         Consensus = Agreed(HealthState.Healthy),
         Outlook = new ElectionOutlook { Cluster = "c", Leader = "pg01", Winner = "pg02", Vouched = true, Evidence = "it has everything" },
         ClockOffsets = new Dictionary<string, TimeSpan> { ["pg01"] = TimeSpan.Zero, ["pg02"] = TimeSpan.FromSeconds(-0.9) },
-        Settings = new Dictionary<string, ServerSettings> { ["pg01"] = new(true, false, TimeSpan.FromSeconds(5)), ["pg02"] = new(false, true, TimeSpan.FromSeconds(1)) },
+        Settings = new Dictionary<string, ObservedSettings> { ["pg01"] = new(true, false, TimeSpan.FromSeconds(5)), ["pg02"] = new(false, true, TimeSpan.FromSeconds(1)) },
     };
 
     [Fact]
@@ -88,14 +88,14 @@ public sealed class CheckupTests
         { "Successor", CheckStatus.Failed, Sound with { Outlook = Sound.Outlook! with { Winner = null } } },
         { "Successor", CheckStatus.Failed, Sound with { Outlook = Sound.Outlook! with { Vouched = false } } },
         { "Successor", CheckStatus.Warning, Sound with { Outlook = Sound.Outlook! with { Winner = null, Suspended = true } } },
-        { "ServerSettings", CheckStatus.Warning, Sound with { Settings = new Dictionary<string, ServerSettings> { ["pg01"] = new(true, true, TimeSpan.Zero) } } },
-        { "CanBeRewound", CheckStatus.Warning, WithSettings(new ServerSettings(false, false, TimeSpan.Zero)) },
+        { "ServerSettings", CheckStatus.Warning, Sound with { Settings = new Dictionary<string, ObservedSettings> { ["pg01"] = new(true, true, TimeSpan.Zero) } } },
+        { "CanBeRewound", CheckStatus.Warning, WithSettings(new ObservedSettings(false, false, TimeSpan.Zero)) },
         { "CanBeCopied", CheckStatus.Warning, WithNodes(View.Nodes[0], View.Nodes[1] with { Postgres = View.Nodes[1].Postgres! with { CopyObstacle = "a mount point" } }) },
-        { "RetrieveRetry", CheckStatus.Warning, WithSettings(new ServerSettings(true, false, TimeSpan.FromSeconds(5))) },
-        { "RecoveryTarget", CheckStatus.Failed, WithSettings(new ServerSettings(true, false, TimeSpan.Zero) { RecoveryTargets = ["recovery_target_xid = '3'"] }) },
-        { "FullPageWrites", CheckStatus.Warning, WithSettings(new ServerSettings(true, false, TimeSpan.Zero) { FullPageWrites = false }) },
-        { "AgentRights", CheckStatus.Failed, WithSettings(new ServerSettings(true, false, TimeSpan.Zero) { MissingRights = ["pg_checkpoint"] }) },
-        { "StandbyDelay", CheckStatus.Warning, WithSettings(new ServerSettings(true, false, TimeSpan.Zero) { StandbyDelay = null }) },
+        { "RetrieveRetry", CheckStatus.Warning, WithSettings(new ObservedSettings(true, false, TimeSpan.FromSeconds(5))) },
+        { "RecoveryTarget", CheckStatus.Failed, WithSettings(new ObservedSettings(true, false, TimeSpan.Zero) { RecoveryTargets = ["recovery_target_xid = '3'"] }) },
+        { "FullPageWrites", CheckStatus.Warning, WithSettings(new ObservedSettings(true, false, TimeSpan.Zero) { FullPageWrites = false }) },
+        { "AgentRights", CheckStatus.Failed, WithSettings(new ObservedSettings(true, false, TimeSpan.Zero) { MissingRights = ["pg_checkpoint"] }) },
+        { "StandbyDelay", CheckStatus.Warning, WithSettings(new ObservedSettings(true, false, TimeSpan.Zero) { StandbyDelay = null }) },
         { "PoolerSettings", CheckStatus.Warning, WithPooler(Pooler(null)) },
         { "QueryWaitTimeout", CheckStatus.Failed, WithPooler(Pooler(Settings with { QueryWaitTimeoutSeconds = 15 })) },
         { "QueryWaitTimeout", CheckStatus.Warning, WithPooler(Pooler(Settings with { QueryWaitTimeoutSeconds = 16 })) },
@@ -129,8 +129,8 @@ public sealed class CheckupTests
     [Fact]
     public void A_standby_that_has_a_recovery_target_and_a_primary_that_has_one_are_told_apart()
     {
-        var left = new ServerSettings(true, false, TimeSpan.Zero) { RecoveryTargets = ["recovery_target_xid = '3' in postgresql.conf:7"] };
-        var found = Checkup.Run(Sound with { Settings = new Dictionary<string, ServerSettings> { ["pg01"] = left, ["pg02"] = left } }).Where(c => c.Name == "RecoveryTarget");
+        var left = new ObservedSettings(true, false, TimeSpan.Zero) { RecoveryTargets = ["recovery_target_xid = '3' in postgresql.conf:7"] };
+        var found = Checkup.Run(Sound with { Settings = new Dictionary<string, ObservedSettings> { ["pg01"] = left, ["pg02"] = left } }).Where(c => c.Name == "RecoveryTarget");
         Assert.Equal([CheckStatus.Warning, CheckStatus.Failed], found.Select(c => c.Status));
         Assert.All(found, c => Assert.Contains("postgresql.conf:7", c.Evidence, StringComparison.Ordinal));
     }
@@ -176,8 +176,8 @@ public sealed class CheckupTests
 
     private static CheckupFacts WithNodes(params NodeObservation[] nodes) => Sound with { View = View with { Nodes = nodes } };
 
-    private static CheckupFacts WithSettings(ServerSettings standby) =>
-        Sound with { Settings = new Dictionary<string, ServerSettings> { ["pg01"] = new(true, true, TimeSpan.Zero), ["pg02"] = standby } };
+    private static CheckupFacts WithSettings(ObservedSettings standby) =>
+        Sound with { Settings = new Dictionary<string, ObservedSettings> { ["pg01"] = new(true, true, TimeSpan.Zero), ["pg02"] = standby } };
 
     private static NodeObservation WithSlot(NodeObservation node, int? keep) =>
         node with { Postgres = node.Postgres! with { Slots = [new ReplicationSlot("s", false, true, false)], SlotWalKeepMegabytes = keep } };

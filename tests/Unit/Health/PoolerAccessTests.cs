@@ -55,7 +55,7 @@ public sealed class PoolerAccessTests
     {
         Config = new ClusterConfig { Name = "c", Nodes = [CheckupTests.Sound.Config.Nodes[0] with { Host = "pg01.example" }] },
         View = CheckupTests.Sound.View with { Poolers = [.. CheckupTests.Sound.View.Poolers.Select(p => p with { Pooler = p.Pooler with { Name = "app", Host = "apps.example", Node = beside } })] },
-        Settings = new Dictionary<string, ServerSettings> { ["pg01"] = With(primary), ["pg02"] = With(standby) },
+        Settings = new Dictionary<string, ObservedSettings> { ["pg01"] = With(primary), ["pg02"] = With(standby) },
         Addresses = new Dictionary<string, IReadOnlyList<IPAddress>>
         {
             ["pg01.example"] = [IPAddress.Parse("10.0.0.1")],
@@ -65,7 +65,7 @@ public sealed class PoolerAccessTests
         },
     });
 
-    private static ServerSettings With(string? lines) => new(true, true, TimeSpan.Zero)
+    private static ObservedSettings With(string? lines) => new(true, true, TimeSpan.Zero)
     {
         Access = lines?.Split("; ", StringSplitOptions.RemoveEmptyEntries).Select(l => l.Split(' ')).Select(w => new HbaLine(w[0], w[1].Split(','), w[2].Split(','), w[3], w[4] == "reject")).ToArray(),
     };

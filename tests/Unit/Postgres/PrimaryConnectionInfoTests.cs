@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Nodes;
@@ -18,14 +17,14 @@ public sealed class PrimaryConnectionInfoTests
     [InlineData("user=replicator password=own", "user=replicator password=own application_name=pg-02 host=10.0.0.1 port=5433")]
     [InlineData("password=own", "password=own application_name=pg-02 host=10.0.0.1 port=5433 user=replicator")]
     [InlineData("postgresql://other", "application_name=pg-02 host=10.0.0.1 port=5433 user=replicator")]
-    public async Task Leads_to_the_upstream_and_keeps_the_rest(string? existing, string expected) =>
-        Assert.Equal(expected, await BuildAsync(Options, existing));
+    public void Leads_to_the_upstream_and_keeps_the_rest(string? existing, string expected) =>
+        Assert.Equal(expected, Build(Options, existing));
 
     [Fact]
-    public async Task Names_the_password_file_and_falls_back_to_the_superuser()
+    public void Names_the_password_file_and_falls_back_to_the_superuser()
     {
         var options = Options with { ReplicationUser = "", PassFile = "/etc/a b/.pgpass" };
-        Assert.Equal("application_name=pg-02 host=10.0.0.1 port=5433 user=postgres passfile='/etc/a b/.pgpass'", await BuildAsync(options, null));
+        Assert.Equal("application_name=pg-02 host=10.0.0.1 port=5433 user=postgres passfile='/etc/a b/.pgpass'", Build(options, null));
     }
 
     [Fact]
@@ -38,9 +37,6 @@ public sealed class PrimaryConnectionInfoTests
     public void Asks_for_SCRAM_where_libpq_has_the_keyword(int major, string? expected) =>
         Assert.Equal(expected, new ServerProof(Authentication: ServerAuthentication.Scram).AddTo(ConnectionInfo.Empty, major)["require_auth"]);
 
-    private static async Task<string> BuildAsync(LocalPostgresOptions options, string? existing)
-    {
-        await using var server = new LocalPostgresServer(options, TimeProvider.System, NullLogger<LocalPostgresServer>.Instance);
-        return server.BuildConnectionInfo(existing, new UpstreamAddress("pg01", "10.0.0.1", 5433));
-    }
+    private static string Build(LocalPostgresOptions options, string? existing) =>
+        UpstreamConfig.BuildConnectionInfo(options, existing, new UpstreamAddress("pg01", "10.0.0.1", 5433));
 }

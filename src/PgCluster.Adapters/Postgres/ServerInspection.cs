@@ -5,11 +5,11 @@ using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <content>Facts for the checks of a cluster.</content>
-internal sealed partial class LocalPostgresServer
+/// <summary>Reads the facts for the checks of a cluster.</summary>
+internal sealed class ServerInspection(
+    ServerInstance server, PostmasterTracker tracker, ServerSql db, ServerSettings settings,
+    UpstreamConfig upstreamConfig) : IServerInspection
 {
-    private readonly DurabilityProbe _durability = new();
-
     public async Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken)
     {
         const string Databases = "SELECT json_agg(datname ORDER BY datname)::text FROM pg_database WHERE datallowconn AND NOT datistemplate";
@@ -21,20 +21,20 @@ internal sealed partial class LocalPostgresServer
             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
             WHERE c.relpersistence = 'u' AND c.relkind IN ('r', 'S') AND pg_relation_size(c.oid) > 0
             """;
-        var json = await RunSqlAsync(Databases, _options.ConnectTimeout, cancellationToken);
+        var json = await db.RunAsync(Databases, cancellationToken);
         var (tables, unread) = (new List<string>(), new List<string>());
         foreach (var database in JsonElement.Parse(json ?? "[]").EnumerateArray().Select(d => d.GetString()!))
         {
-            await using (var sql = new PostgresConnection(_options with { Database = database }, _time, _logger))
+            await using (var sql = new PostgresConnection(server.Options with { Database = database }, server.Time, server.Logger))
             {
                 try
                 {
-                    tables.AddRange((await sql.ScalarAsync(Unlogged, _options.ConnectTimeout, cancellationToken))?.Split('\n') ?? []);
+                    tables.AddRange((await sql.ScalarAsync(Unlogged, server.Options.ConnectTimeout, cancellationToken))?.Split('\n') ?? []);
                 }
                 catch (Exception e) when (e is NpgsqlException or TimeoutException)
                 {
-                    PostgresLog.NotEntered(_logger, _options.NodeName, database, e.Message);
-                    unread.Add($"database {database} ({Describe(e)})");
+                    PostgresLog.NotEntered(server.Logger, server.Options.NodeName, database, e.Message);
+                    unread.Add($"database {database} ({ServerInstance.Describe(e)})");
                 }
             }
         }
@@ -44,14 +44,14 @@ internal sealed partial class LocalPostgresServer
 
     public async Task<NodeInspection> InspectServerAsync(IReadOnlyList<UpstreamAddress> upstreams, CancellationToken cancellationToken)
     {
-        await using (var sql = new PostgresConnection(_options, _time, _logger))
+        await using (var sql = new PostgresConnection(server.Options, server.Time, server.Logger))
         {
             var next = ReadNextStartAsync(cancellationToken);
             var (errors, unread) = await ConfigurationCheck.RunAsync(
-                text => sql.ScalarAsync(text, _options.ConnectTimeout, cancellationToken), () => TryStartAsync(cancellationToken));
+                text => sql.ScalarAsync(text, server.Options.ConnectTimeout, cancellationToken), () => TryStartAsync(cancellationToken));
             var connections = await TryUpstreamsAsync(upstreams, cancellationToken);
             var start = await next;
-            return new(errors, unread, connections, [SpaceOf(_options.DataDirectory), SpaceOf(InData("pg_wal"))])
+            return new(errors, unread, connections, [SpaceOf(server.Options.DataDirectory), SpaceOf(server.InData("pg_wal"))])
             {
                 // An error in the files is reported once.
                 NextStart = errors.Count > 0 && start is { Obstacles.Count: > 0 }
@@ -62,19 +62,19 @@ internal sealed partial class LocalPostgresServer
     }
 
     /// <summary>Null where another manager starts the server.</summary>
-    private async Task<NextStart?> ReadNextStartAsync(CancellationToken cancellationToken)
+    internal async Task<NextStart?> ReadNextStartAsync(CancellationToken cancellationToken)
     {
-        if (_options.UpstreamElsewhere)
+        if (server.Options.UpstreamElsewhere)
         {
             return null;
         }
 
-        var postmaster = FindPostmaster()?.Pid ?? 0;
-        var units = await new SystemdUnits(_options.DataDirectory, _options.AgentUnit, _time)
+        var postmaster = tracker.Find()?.Pid ?? 0;
+        var units = await new SystemdUnits(server.Options.DataDirectory, server.Options.AgentUnit, server.Time)
             .ReadAsync(postmaster, ServiceUnit.OfAnother(CgroupsOf(postmaster), CgroupsOf(Environment.ProcessId)), cancellationToken);
         try
         {
-            var start = await Trial().CompareAsync(sql => _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken), cancellationToken);
+            var start = await server.Trial().CompareAsync(sql => db.ScalarAsync(sql, cancellationToken), cancellationToken);
             return start with { Units = units };
         }
         catch (PgClusterException e)
@@ -84,12 +84,22 @@ internal sealed partial class LocalPostgresServer
         }
     }
 
-    private StartTrial Trial() => new(_options, FindBinDirectory(), FindConfigFile(), Owner, _time);
+    internal static string? CgroupsOf(int pid)
+    {
+        try
+        {
+            return File.ReadAllText($"/proc/{pid.ToString(System.Globalization.CultureInfo.InvariantCulture)}/cgroup");
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
 
     /// <summary>With -C the server program reads its configuration as at a start, and exits. Returns its messages if it rejects the files.</summary>
     private async Task<string?> TryStartAsync(CancellationToken cancellationToken)
     {
-        var result = await Trial().ReadAsync("port", cancellationToken);
+        var result = await server.Trial().ReadAsync("port", cancellationToken);
         return result.ExitCode switch
         {
             0 => null,
@@ -111,12 +121,12 @@ internal sealed partial class LocalPostgresServer
 
         try
         {
-            var existing = ExistingConnectionInfo(await ReadAutoConfAsync(cancellationToken))
-                ?? await ConnectionInForceAsync(cancellationToken);
-            var trial = new ReplicationTrial(Path.Combine(FindBinDirectory(), "psql"), _options.DataDirectory, Owner, _time);
+            var existing = upstreamConfig.ExistingConnectionInfo(await settings.ReadAsync(cancellationToken))
+                ?? await upstreamConfig.ConnectionInForceAsync(cancellationToken);
+            var trial = new ReplicationTrial(Path.Combine(server.FindBinDirectory(), "psql"), server.Options.DataDirectory, server.Owner, server.Time);
             foreach (var upstream in upstreams)
             {
-                trials.Add(await trial.RunAsync(upstream.Name, BuildConnectionInfo(existing, upstream), cancellationToken));
+                trials.Add(await trial.RunAsync(upstream.Name, upstreamConfig.BuildConnectionInfo(existing, upstream), cancellationToken));
             }
 
             return trials;
@@ -137,25 +147,6 @@ internal sealed partial class LocalPostgresServer
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
             return new(directory, 0, 0);
-        }
-    }
-
-    /// <summary>Completes a regular probe.</summary>
-    /// <param name="json">The result of <see cref="ProbeQuery.Sql"/>.</param>
-    private async Task<PostgresStatus> WithChecksAsync(PostgresStatus status, string json, CancellationToken cancellationToken) => status with
-    {
-        DurabilityGaps = await _durability.ReadAsync(json, status, sql => AskIfAllowedAsync(sql, cancellationToken)),
-    };
-
-    private async Task<string?> AskIfAllowedAsync(string sql, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return await _sql.ScalarAsync(sql, _options.ConnectTimeout, cancellationToken);
-        }
-        catch (PostgresException e) when (e.SqlState == PostgresErrorCodes.InsufficientPrivilege)
-        {
-            return null;
         }
     }
 }

@@ -6,8 +6,10 @@ using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <content>What is asked of a server before its cluster is taken under management.</content>
-internal sealed partial class LocalPostgresServer
+/// <summary>Surveys a server before its cluster is adopted.</summary>
+internal sealed class ServerSurvey(
+    ServerInstance server, ServerSql db, ServerSettings settings, UpstreamConfig upstreamConfig, ServerStatusReader probe,
+    ServerInspection serverInspection, NewServerCheck newServer)
 {
     private const string SurveySql = """
         SELECT json_build_object(
@@ -21,30 +23,29 @@ internal sealed partial class LocalPostgresServer
           'managers', (SELECT json_agg(DISTINCT application_name) FROM pg_stat_activity WHERE application_name ~* '^(patroni|repmgr|pg_auto|pgautofailover|stolon)')
         )::text
         """;
-
     private static readonly string[] Managers = ["patroni", "repmgrd", "pg_autoctl", "stolon-keeper", "pacemakerd", "pgsql-cluster-manager"];
 
-    public async Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken)
+    internal async Task<NodeSurvey> RunAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken)
     {
-        var survey = new NodeSurvey { Server = await ProbeAsync(cancellationToken), ManagerPrograms = FindManagers() };
+        var survey = new NodeSurvey { Server = await probe.ReadAsync(cancellationToken), ManagerPrograms = FindManagers() };
         if (survey.Server.Data == DataDirectoryState.Empty)
         {
-            return survey with { NewServer = await SurveyNewAsync(cancellationToken), Links = [] };
+            return survey with { NewServer = await newServer.RunAsync(cancellationToken), Links = [] };
         }
 
         string? connection = null;
         if (survey.Server.State is NodeState.Running or NodeState.NotStreaming)
         {
-            using var document = JsonDocument.Parse((await RunSqlAsync(SurveySql, _options.ConnectTimeout, cancellationToken))!);
+            using var document = JsonDocument.Parse((await db.RunAsync(SurveySql, cancellationToken))!);
             var root = document.RootElement;
             connection = root.GetProperty("connection").GetString();
             survey = survey with
             {
-                Service = ServiceUnit.OfAnother(CgroupsOf(survey.Server.PostmasterPid), CgroupsOf(Environment.ProcessId)),
-                NextStart = await ReadNextStartAsync(cancellationToken),
+                Service = ServiceUnit.OfAnother(ServerInspection.CgroupsOf(survey.Server.PostmasterPid), ServerInspection.CgroupsOf(Environment.ProcessId)),
+                NextStart = await serverInspection.ReadNextStartAsync(cancellationToken),
                 VersionNumber = root.GetProperty("version").GetInt32(),
                 StartedAt = root.GetProperty("started").GetDateTimeOffset(),
-                MissingRights = await AgentRights.ReadMissingAsync(_sql, _options.ConnectTimeout, cancellationToken),
+                MissingRights = await AgentRights.ReadMissingAsync(db.Connection, server.Options.ConnectTimeout, cancellationToken),
                 CanBeRewound = root.GetProperty("rewind").GetBoolean(),
                 MaxWalSenders = root.GetProperty("senders").GetInt32(),
                 MaxReplicationSlots = root.GetProperty("slots").GetInt32(),
@@ -63,8 +64,8 @@ internal sealed partial class LocalPostgresServer
 
     private async Task<SurveyedLink> LookAcrossAsync(UpstreamAddress other, string? connection, CancellationToken cancellationToken)
     {
-        var conf = await ReadAutoConfAsync(cancellationToken);
-        var link = new UpstreamLink(_options, other, BuildConnectionInfo(ExistingConnectionInfo(conf) ?? connection, other));
+        var conf = await settings.ReadAsync(cancellationToken);
+        var link = new UpstreamLink(server.Options, other, upstreamConfig.BuildConnectionInfo(upstreamConfig.ExistingConnectionInfo(conf) ?? connection, other));
         return new SurveyedLink(
             other.Name,
             await WhyNotAsync(() => link.IdentifyAsync(cancellationToken)),
@@ -84,25 +85,13 @@ internal sealed partial class LocalPostgresServer
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException or IOException or System.Net.Sockets.SocketException)
         {
-            return Describe(e);
+            return ServerInstance.Describe(e);
         }
     }
 
     /// <summary>Programs are known by their own name, or by that of the script they run.</summary>
     private static string[] FindManagers() =>
         [.. ProcessStat.AllPids().SelectMany(CommandWords).Select(w => Path.GetFileName(w)).Where(w => Managers.Contains(w, StringComparer.Ordinal)).Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)];
-
-    private static string? CgroupsOf(int pid)
-    {
-        try
-        {
-            return File.ReadAllText($"/proc/{pid.ToString(System.Globalization.CultureInfo.InvariantCulture)}/cgroup");
-        }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
-        {
-            return null;
-        }
-    }
 
     private static string[] CommandWords(int pid)
     {

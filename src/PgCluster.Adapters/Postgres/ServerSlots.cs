@@ -2,16 +2,16 @@ using System.Globalization;
 using Npgsql;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Rejoin;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <content>Replication slots: the physical ones of the cluster's nodes, and the logical ones of others, which are to go along with a failover.</content>
-internal sealed partial class LocalPostgresServer
+/// <summary>
+/// The physical slots of the cluster's nodes, and the logical slots of other consumers, which have to survive a failover.
+/// </summary>
+internal sealed class ServerSlots(ServerInstance server, ServerSql db, UpstreamConfig upstreamConfig) : IReplicationSlots
 {
     /// <summary>Names of the slots that a standby has from its time as a primary.</summary>
     private const string FormerSlotsFile = "pgcluster.former_slots";
-
     private const string MarkingName = "pgcluster-slots";
     private static readonly TimeSpan MarkBudget = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan MarkPoll = TimeSpan.FromMilliseconds(200);
@@ -37,71 +37,65 @@ internal sealed partial class LocalPostgresServer
             WHERE s.slot_name = '{0}' AND a.application_name <> '{{MarkingName}}'
               AND EXISTS (SELECT FROM pg_stat_activity WHERE application_name = '{{MarkingName}}' AND state = 'active')
             """;
-        var self = new UpstreamAddress(_options.NodeName, _options.Host, _options.Port);
-        var (connection, environment) = new UpstreamLink(_options, self, BuildConnectionInfo(null, self)).SuperuserArguments(MarkingName);
-        using var budget = new TimeLimit(MarkBudget, _time, cancellationToken);
+        var self = new UpstreamAddress(server.Options.NodeName, server.Options.Host, server.Options.Port);
+        var (connection, environment) = new UpstreamLink(server.Options, self, upstreamConfig.BuildConnectionInfo(null, self)).SuperuserArguments(MarkingName);
+        using var budget = new TimeLimit(MarkBudget, server.Time, cancellationToken);
         try
         {
-            var marking = Tools().RunAsync(
+            var marking = server.Tools().RunAsync(
                 "psql", ["--no-psqlrc", "--no-password", "--quiet", "--command", $"ALTER_REPLICATION_SLOT \"{slot}\" (FAILOVER true)", connection + " replication=database"], environment, budget.Token);
-            while (await Task.WhenAny(marking, Task.Delay(MarkPoll, _time, budget.Token)) != marking)
+            while (await Task.WhenAny(marking, Task.Delay(MarkPoll, server.Time, budget.Token)) != marking)
             {
-                await RunSqlAsync(string.Format(CultureInfo.InvariantCulture, SendAway, slot), _options.ConnectTimeout, budget.Token);
+                await db.RunAsync(string.Format(CultureInfo.InvariantCulture, SendAway, slot), budget.Token);
             }
 
             await marking;
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            throw Unavailable(string.Create(CultureInfo.InvariantCulture, $"did not mark the logical slot {slot} within {MarkBudget.TotalSeconds:0} s: its consumer does not let go of it"));
+            throw server.Unavailable(string.Create(CultureInfo.InvariantCulture, $"did not mark the logical slot {slot} within {MarkBudget.TotalSeconds:0} s: its consumer does not let go of it"));
         }
     }
 
     public async Task<IReadOnlyList<string>> DropFormerSlotsAsync(CancellationToken cancellationToken)
     {
-        if (!File.Exists(InData(FormerSlotsFile)))
+        if (!File.Exists(server.InData(FormerSlotsFile)))
         {
             return [];
         }
 
         // One in use is no leftover: from PostgreSQL 16 on somebody may read from a standby.
-        var names = (await File.ReadAllTextAsync(InData(FormerSlotsFile), cancellationToken)).Split('\n', StringSplitOptions.RemoveEmptyEntries);
-        var dropped = names.Length == 0 ? null : await RunSqlAsync(
+        var names = (await File.ReadAllTextAsync(server.InData(FormerSlotsFile), cancellationToken)).Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        var dropped = names.Length == 0 ? null : await db.RunAsync(
             $"""
             SELECT string_agg(slot_name, ' ') FROM (SELECT slot_name, pg_drop_replication_slot(slot_name) FROM pg_replication_slots s
             WHERE slot_type = 'logical' AND NOT active AND NOT coalesce((to_jsonb(s) ->> 'synced')::boolean, false)
               AND slot_name IN ({string.Join(", ", names.Select(n => $"'{n}'"))}) OFFSET 0) d
             """,
-            _options.ConnectTimeout, cancellationToken);
-        DurableFile.Delete(InData(FormerSlotsFile));
+            cancellationToken);
+        DurableFile.Delete(server.InData(FormerSlotsFile));
         return dropped?.Split(' ') ?? [];
     }
 
     /// <summary>A primary becomes a standby: whoever read from its slots reads elsewhere from now on.</summary>
-    private void RememberSlots()
+    internal void RememberSlots()
     {
-        var slots = InData("pg_replslot");
+        var slots = server.InData("pg_replslot");
         if (Directory.Exists(slots) && Directory.GetDirectories(slots) is { Length: > 0 } folders)
         {
-            DurableFile.Write(InData(FormerSlotsFile), string.Join('\n', folders.Select(Path.GetFileName)), PrivateFile, Owner);
+            DurableFile.Write(server.InData(FormerSlotsFile), string.Join('\n', folders.Select(Path.GetFileName)), ServerInstance.PrivateFile, server.Owner);
         }
     }
-
-    /// <summary>Streaming needs no database, but from PostgreSQL 17 on a standby asks one which logical slots it has to copy.</summary>
-    private string WithDatabase(string primaryConnectionInfo) =>
-        PostgresBinaries.ReadMajor(_options.DataDirectory) is null or >= LogicalSlots.FirstVersion && ConnectionInfo.TryParse(primaryConnectionInfo) is { } info && info["dbname"] is null or ""
-            ? info.With("dbname", _options.Database).ToString()
-            : primaryConnectionInfo;
 
     private async Task WithSlotsAsync(Func<ReplicationSlots, Task> work)
     {
         try
         {
-            await work(new ReplicationSlots((sql, token) => _sql.ScalarAsync(sql, _options.ConnectTimeout, token)));
+            await work(new ReplicationSlots((sql, token) => db.ScalarAsync(sql, token)));
         }
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {
-            throw Unavailable("could not set up its replication slots", e);
+            throw server.Unavailable("could not set up its replication slots", e);
         }
     }
 }

@@ -6,18 +6,24 @@ using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Adapters.Postgres;
 
-/// <content>The WAL that a former primary did not archive.</content>
-internal sealed partial class LocalPostgresServer
+/// <summary>Archives the WAL that a former primary did not archive.</summary>
+internal sealed class ServerArchive(
+    ServerInstance server, ServerSql db, RestoreCommandOverride restore, UnreplayedWal unreplayed) : IWalArchive
 {
     private readonly RefusalTracker _refusals = new();
     private Archiving? _archiving;
 
+    public Task<bool> SuspendRestoreCommandAsync(CancellationToken cancellationToken) => restore.SuspendAsync(cancellationToken);
+
+    public Task ResumeRestoreCommandAsync(TimeSpan hold, CancellationToken cancellationToken) =>
+        restore.ResumeAsync(hold, cancellationToken);
+
     public void RecordArchivePosition(Lsn position)
     {
         // Not during a promotion, which queues files by the recorded position.
-        if (_archiving is { Queue: { } queue } archiving && Volatile.Read(ref _roleChanges) == 0)
+        if (_archiving is { Queue: { } queue } archiving && !restore.IsRoleChanging)
         {
-            queue.Record(position, isIdle: !archiving.Always && File.Exists(InData(StandbySignal)));
+            queue.Record(position, isIdle: !archiving.Always && File.Exists(server.InData(ServerInstance.StandbySignal)));
         }
     }
 
@@ -38,7 +44,7 @@ internal sealed partial class LocalPostgresServer
             return;
         }
 
-        if ((await RunSqlAsync(Sql, _options.ConnectTimeout, cancellationToken))?.Split(' ') is not [_, _, _] row)
+        if ((await db.RunAsync(Sql, cancellationToken))?.Split(' ') is not [_, _, _] row)
         {
             return;
         }
@@ -71,7 +77,7 @@ internal sealed partial class LocalPostgresServer
             }
         }
 
-        if (actions.Exists(one => one.Action == RefusalAction.SetAside) && ArchiveQueue.Waiting(_options.DataDirectory).Count == 0)
+        if (actions.Exists(one => one.Action == RefusalAction.SetAside) && ArchiveQueue.Waiting(server.Options.DataDirectory).Count == 0)
         {
             await CompleteSegmentAsync(cancellationToken);
         }
@@ -79,46 +85,7 @@ internal sealed partial class LocalPostgresServer
         static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
     }
 
-    /// <summary>Gives an idle archiver a new file, which shows whether the archive works.</summary>
-    private async Task CompleteSegmentAsync(CancellationToken cancellationToken)
-    {
-        // A switch does nothing in an empty segment.
-        const string Sql = "SELECT pg_create_restore_point('pgcluster')::text || pg_switch_wal()::text";
-        try
-        {
-            await RunSqlAsync(Sql, _options.ConnectTimeout, cancellationToken);
-        }
-        catch (PgClusterException e) when (e.InnerException is PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege })
-        {
-            // The next segment that the workload completes shows it too.
-        }
-    }
-
-    /// <summary>The archive's copy may be cut short by the crash of the former primary: restore_command, if there is one, verifies it.</summary>
-    private async Task AcceptRefusalAsync(ArchiveQueue queue, string file, CancellationToken cancellationToken)
-    {
-        var command = await Tools().ReadSettingAsync("restore_command", ConfigArguments, cancellationToken);
-        if (command == SuspendedRestoreCommand)
-        {
-            // The file is queued again, and verified after the operation.
-            return;
-        }
-
-        if (command.Length == 0)
-        {
-            PostgresLog.RefusalAccepted(_logger, _options.NodeName, file);
-        }
-        else if (!await ArchivedCopy.MatchesAsync(_options.DataDirectory, file, command, Owner, _time, cancellationToken))
-        {
-            var kept = Kept().Keep([InData(Path.Combine("pg_wal", file))], move: false);
-            PostgresLog.ArchiveGap(_logger, _options.NodeName, queue.RecordGap(
-                $"archive_command refuses {file}, and restore_command does not return an identical file{(kept is null ? "" : $"; a copy is in {kept}")}"));
-        }
-
-        queue.MarkArchived(file);
-    }
-
-    private async Task<PostgresStatus> WithArchiveAsync(PostgresStatus status, ProcessIdentity postmaster, CancellationToken cancellationToken)
+    internal async Task<PostgresStatus> WithArchiveAsync(PostgresStatus status, ProcessIdentity postmaster, CancellationToken cancellationToken)
     {
         if (await ReadArchivingAsync(postmaster, cancellationToken) is not { Queue: { } queue } archiving)
         {
@@ -135,7 +102,7 @@ internal sealed partial class LocalPostgresServer
     }
 
     /// <summary>Before the promotion: the first checkpoint after it may remove every segment that is marked as archived.</summary>
-    private async Task InheritUnarchivedWalAsync(ProcessIdentity postmaster, NpgsqlConnection connection, CancellationToken cancellationToken)
+    internal async Task InheritUnarchivedWalAsync(ProcessIdentity postmaster, NpgsqlConnection connection, CancellationToken cancellationToken)
     {
         if (await ReadArchivingAsync(postmaster, cancellationToken) is not { Always: false, Queue: { } queue })
         {
@@ -146,19 +113,71 @@ internal sealed partial class LocalPostgresServer
         var timeline = await StandbySnapshot.ReadTimelineAsync(connection, cancellationToken);
         try
         {
-            var received = await FindEndOfWalAsync(connection, timeline, standby.Replayed, cancellationToken);
+            var received = await unreplayed.FindEndAsync(connection, timeline, standby.Replayed, cancellationToken);
             var (queued, gap) = queue.Inherit(timeline, received ?? standby.Received);
-            PostgresLog.Inherited(_logger, _options.NodeName, queued);
+            PostgresLog.Inherited(server.Logger, server.Options.NodeName, queued);
             if (gap is not null)
             {
-                PostgresLog.ArchiveGap(_logger, _options.NodeName, gap);
+                PostgresLog.ArchiveGap(server.Logger, server.Options.NodeName, gap);
             }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException or FormatException)
         {
             // Clients wait for the promotion.
-            PostgresLog.ArchiveGap(_logger, _options.NodeName, $"the unarchived WAL of the former primary could not be queued: {e.Message}");
+            PostgresLog.ArchiveGap(server.Logger, server.Options.NodeName, $"the unarchived WAL of the former primary could not be queued: {e.Message}");
         }
+    }
+
+    /// <summary>Records the files that wait for an archiver that was killed.</summary>
+    internal void RememberQueue()
+    {
+        try
+        {
+            _archiving?.Queue?.Remember([]);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // A broken archive may have filled the disk, which must not keep the server from stopping.
+        }
+    }
+
+    /// <summary>Gives an idle archiver a new file, which shows whether the archive works.</summary>
+    private async Task CompleteSegmentAsync(CancellationToken cancellationToken)
+    {
+        // A switch does nothing in an empty segment.
+        const string Sql = "SELECT pg_create_restore_point('pgcluster')::text || pg_switch_wal()::text";
+        try
+        {
+            await db.RunAsync(Sql, cancellationToken);
+        }
+        catch (PgClusterException e) when (e.InnerException is PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege })
+        {
+            // The next segment that the workload completes shows it too.
+        }
+    }
+
+    /// <summary>The archive's copy may be cut short by the crash of the former primary: restore_command, if there is one, verifies it.</summary>
+    private async Task AcceptRefusalAsync(ArchiveQueue queue, string file, CancellationToken cancellationToken)
+    {
+        var command = await server.Tools().ReadSettingAsync("restore_command", server.ConfigArguments, cancellationToken);
+        if (command == RestoreCommandOverride.SuspendedRestoreCommand)
+        {
+            // The file is queued again, and verified after the operation.
+            return;
+        }
+
+        if (command.Length == 0)
+        {
+            PostgresLog.RefusalAccepted(server.Logger, server.Options.NodeName, file);
+        }
+        else if (!await ArchivedCopy.MatchesAsync(server.Options.DataDirectory, file, command, server.Owner, server.Time, cancellationToken))
+        {
+            var kept = server.Kept().Keep([server.InData(Path.Combine("pg_wal", file))], move: false);
+            PostgresLog.ArchiveGap(server.Logger, server.Options.NodeName, queue.RecordGap(
+                $"archive_command refuses {file}, and restore_command does not return an identical file{(kept is null ? "" : $"; a copy is in {kept}")}"));
+        }
+
+        queue.MarkArchived(file);
     }
 
     /// <summary>Both settings change only with a restart.</summary>
@@ -170,8 +189,8 @@ internal sealed partial class LocalPostgresServer
             return known;
         }
 
-        var row = (await _sql.ScalarAsync(Sql, _options.ConnectTimeout, cancellationToken))!.Split(' ');
-        var queue = row[0] == "off" ? null : new ArchiveQueue(_options.DataDirectory, long.Parse(row[1], CultureInfo.InvariantCulture), Owner);
+        var row = (await db.ScalarAsync(Sql, cancellationToken))!.Split(' ');
+        var queue = row[0] == "off" ? null : new ArchiveQueue(server.Options.DataDirectory, long.Parse(row[1], CultureInfo.InvariantCulture), server.Owner);
         return _archiving = new Archiving(postmaster, row[0] == "always", queue);
     }
 

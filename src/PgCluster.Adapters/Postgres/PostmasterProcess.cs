@@ -1,0 +1,234 @@
+using System.Globalization;
+using Npgsql;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Nodes;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// Starts and stops the postmaster. A server that it starts is a child of this process, so its exit is noticed immediately and no
+/// zombie is taken for a running server. The server has a session of its own: it survives this process, and the next one adopts it.
+/// </summary>
+internal sealed class PostmasterProcess(
+    ServerInstance server, PostmasterTracker tracker, ServerSql db, ServerSettings settings, ServerArchive archive,
+    ServerLeftovers leftovers) : IServerProcess
+{
+    // A start lets go under it: what is taken meanwhile is of a postmaster that runs, and so not in the way of a new one.
+    private readonly Lock _holding = new();
+    private ListenerHold? _hold;
+    private bool _saidNotHeld;
+    private long _logOffset;
+
+    public Task WaitForExitAsync(CancellationToken cancellationToken) =>
+
+        // Not by way of the runtime, which tells a parent only after it has reaped the child: each moment counts here.
+        tracker.Find() is { } postmaster ? postmaster.WaitForExitAsync(server.Time, cancellationToken) : Task.CompletedTask;
+
+    public IDisposable HoldListeners()
+    {
+        lock (_holding)
+        {
+            LetGoOfListeners();
+            return _hold = ListenerHold.Take(tracker.Find(), DataDirectoryProcesses.RealPath(server.Options.DataDirectory), SayNotHeld);
+        }
+    }
+
+    public async Task StartAsync(CancellationToken cancellationToken)
+    {
+        var began = server.Time.GetTimestamp();
+        var (postmaster, isNew) = await FindOrSpawnAsync(null, cancellationToken);
+        try
+        {
+            await WaitUntilAcceptingAsync(postmaster, cancellationToken);
+        }
+        catch (PgClusterException) when (isNew && !postmaster.IsRunning)
+        {
+            if (!await leftovers.RemoveSocketLocksAsync(cancellationToken) & !await settings.RaiseLimitsAsync(cancellationToken))
+            {
+                throw;
+            }
+
+            (postmaster, _) = await FindOrSpawnAsync(null, cancellationToken);
+            await WaitUntilAcceptingAsync(postmaster, cancellationToken);
+        }
+
+        if (isNew)
+        {
+            PostgresLog.Started(server.Logger, server.Options.NodeName, postmaster.Pid, server.ElapsedMs(began));
+        }
+    }
+
+    public async Task<PostgresShutdown> StopAsync(ShutdownMode mode, CancellationToken cancellationToken)
+    {
+        var began = server.Time.GetTimestamp();
+        LetGoOfListeners();
+        if (tracker.Find() is { } postmaster && postmaster.Signal(mode == ShutdownMode.Immediate ? UnixSignal.Quit : UnixSignal.Interrupt))
+        {
+            await (mode switch
+            {
+                ShutdownMode.UntilCheckpoint =>
+                    ShutdownCheckpoint.WaitAsync(postmaster, server.Options.DataDirectory, server.FindBinDirectory, server.Time, cancellationToken),
+                ShutdownMode.Fast => WaitForExitWithoutArchiverAsync(postmaster, cancellationToken),
+                _ => tracker.WaitForExitAsync(postmaster, cancellationToken),
+            });
+        }
+
+        var control = await server.ReadControlAsync(cancellationToken);
+        if (!control.IsClean)
+        {
+            // Backends of a killed postmaster may still write for a moment; only when they are gone the server is.
+            await leftovers.WaitForBackendsAsync(cancellationToken);
+        }
+
+        db.Forget();
+        PostgresLog.Stopped(server.Logger, server.Options.NodeName, mode.ToString(), server.ElapsedMs(began), control.IsClean, control.CheckpointLsn.ToString());
+        return control.ToShutdown();
+    }
+
+    public async Task KillAsync(CancellationToken cancellationToken)
+    {
+        if (tracker.Find() is not null)
+        {
+            // Not for the remains of one that died by itself: until its poolers are paused they are not to be refused.
+            LetGoOfListeners();
+        }
+
+        await DataDirectoryProcesses.KillAllAsync(server.Options.DataDirectory, server.Time, cancellationToken);
+        await tracker.WaitUntilReapedAsync(cancellationToken);
+        db.Forget();
+    }
+
+    public string? ReadCheckpointProgress() => tracker.Find() is { } postmaster ? ShutdownCheckpoint.ReadProgress(postmaster, server.Time) : null;
+
+    internal void LetGoOfListeners()
+    {
+        lock (_holding)
+        {
+            _hold?.Dispose();
+        }
+    }
+
+    /// <param name="fallback">The arguments that name the fallback configuration; null for the server's own.</param>
+    internal async Task<(ProcessIdentity Postmaster, bool IsNew)> FindOrSpawnAsync(string[]? fallback, CancellationToken cancellationToken)
+    {
+        using var gate = await server.EnterGateAsync(cancellationToken);
+        return tracker.Find() is { } running ? (running, false)
+            : (await Spawn_NeedsGateAsync(fallback, cancellationToken), true);
+    }
+
+    internal async Task WaitUntilAcceptingAsync(ProcessIdentity postmaster, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            if (!postmaster.IsRunning)
+            {
+                throw DiedStarting(postmaster.Pid);
+            }
+
+            cancellationToken.ThrowIfCancellationRequested();
+            if (PostmasterFile.Read(server.Options.DataDirectory) is { Status: "ready" } file && file.Pid == postmaster.Pid)
+            {
+                if (file.Port != server.Options.Port)
+                {
+                    throw server.Unavailable(string.Create(
+                        CultureInfo.InvariantCulture, $"listens on port {file.Port}, but the cluster's configuration says {server.Options.Port}"));
+                }
+
+                try
+                {
+                    await db.ScalarAsync("SELECT 1", cancellationToken);
+                    return;
+                }
+                catch (PostgresException e) when (e.SqlState != PostgresErrorCodes.CannotConnectNow)
+                {
+                    // A wrong password or a missing database does not get better by waiting.
+                    throw server.Unavailable("started but refuses the agent's connection", e);
+                }
+                catch (Exception e) when (e is NpgsqlException or TimeoutException)
+                {
+                    // It says ready a moment before it answers, and on a busy machine an answer takes its time: the caller's token is the budget.
+                }
+            }
+
+            await server.PollDelayAsync(cancellationToken);
+        }
+    }
+
+    private async Task<ProcessIdentity> Spawn_NeedsGateAsync(string[]? fallback, CancellationToken cancellationToken)
+    {
+        if (server.Rewinding().Phase is { } phase and not RewindPhase.None)
+        {
+            throw server.Unavailable($"must not be started: a rewind of its data directory did not come to its end ({phase}). Rewind it again, or clone it");
+        }
+
+        LetGoOfListeners();
+        await leftovers.ClearAsync(cancellationToken);
+        server.Mark.Remove();
+        if (File.Exists(server.InData(ServerInstance.StandbySignal)))
+        {
+            settings.Edit_NeedsGate(StandbySettings.ClearRecoveryTargets);
+        }
+
+        server.RememberConfigFile();
+        if (fallback is null)
+        {
+            server.Fallback.Remove();
+        }
+
+        tracker.Forget();
+        db.Forget();
+        _logOffset = LogTail.Length(server.Options.LogFile);
+        var process = await DetachedProcess.StartAsync(
+            new ProgramCommand(Path.Combine(server.FindBinDirectory(), "postgres"), ["-D", server.Options.DataDirectory, .. fallback ?? server.ConfigArguments])
+            {
+                Account = server.Owner,
+                WorkingDirectory = "/",
+
+                // An agent may run ahead of others (Nice= of its unit), so that it is not slow when they keep the machine busy; its server may not.
+                Niceness = -Math.Min(0, ProcessStat.Read(System.Environment.ProcessId)?.Niceness ?? 0),
+
+                // PostgreSQL would tell systemd of its own starts and stops in this service's name.
+                Environment = new Dictionary<string, string?> { ["NOTIFY_SOCKET"] = null },
+            },
+            server.Options.LogFile, cancellationToken);
+        var pid = process.Id;
+        var exit = process.WaitForExitAsync(CancellationToken.None);
+
+        // Disposed only when it has ended: before that the runtime would forget to tell those who wait.
+        _ = exit.ContinueWith(_ => process.Dispose(), CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+        var identity = ProcessIdentity.Find(pid) ?? throw DiedStarting(pid);
+        tracker.Remember(identity, exit);
+        return identity;
+    }
+
+    /// <summary>Only the archiver process is killed. Its command runs to its end, because a killed one may leave half a file in the archive.</summary>
+    private async Task WaitForExitWithoutArchiverAsync(ProcessIdentity postmaster, CancellationToken cancellationToken)
+    {
+        var exit = tracker.WaitForExitAsync(postmaster, cancellationToken);
+        var archiver = await ShutdownCheckpoint
+            .WaitForAllButArchiverAsync(postmaster, exit, server.Options.DataDirectory, server.FindBinDirectory, server.Time, cancellationToken);
+        if (archiver?.Signal(UnixSignal.Kill) == true)
+        {
+            PostgresLog.ArchiverEnded(server.Logger, server.Options.NodeName);
+            archive.RememberQueue();
+        }
+
+        await exit;
+    }
+
+    private void SayNotHeld(string why)
+    {
+        if (!Interlocked.Exchange(ref _saidNotHeld, true))
+        {
+            PostgresLog.NotHeld(server.Logger, server.Options.NodeName, why);
+        }
+    }
+
+    private PgClusterException DiedStarting(int pid)
+    {
+        // An error goes to callers and into etcd, and a log has the statements of clients.
+        var log = LogTail.Read(server.Options.LogFile, _logOffset);
+        PostgresLog.DiedStarting(server.Logger, server.Options.NodeName, log);
+        return server.Unavailable(string.Create(CultureInfo.InvariantCulture, $"ended while it was starting (postmaster {pid}){(StartFailure.Find(log) is { } why ? $": {why}" : "")}\nIts log is {server.Options.LogFile}"));
+    }
+}

@@ -1,0 +1,75 @@
+using System.Globalization;
+using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Rejoin;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>Reads the facts for <see cref="RejoinRule"/> from the local server and from its upstream.</summary>
+internal sealed class RejoinInspection(
+    ServerInstance server, UpstreamConfig upstreamConfig, BaseBackupObstacles obstacles, ServerStatusReader probe)
+{
+    internal async Task<RejoinSituation> RunAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
+    {
+        // In this order: what streams on meanwhile is not taken for ahead of its upstream.
+        var node = await InspectNodeAsync(cancellationToken);
+        var link = await upstreamConfig.LinkAsync(upstream, cancellationToken);
+        return await upstreamConfig.ReachAsync(upstream, async () =>
+        {
+            var from = await link.ReadAsync(cancellationToken);
+
+            // Half a swap says nothing of where the node's files lie: the copy asks again when it has taken that back.
+            node = server.Swap().IsCutShort ? node
+                : node with { CopyObstacle = CopyObstacle.Of(CopyPlace.Find(server.Options.DataDirectory, await link.ReadTablespacesAsync(cancellationToken))) };
+            if (node is { HasData: false, CopyObstacle: null } && await obstacles.NeedsOwnConfigurationAsync(link, cancellationToken))
+            {
+                node = node with { CopyObstacle = await obstacles.FindConfigurationObstacleAsync(cancellationToken) };
+            }
+
+            return new RejoinSituation(
+                node.NextWal < from.OldestWal ? node with { NextWal = await FindNextWalAsync(node, cancellationToken) } : node, from);
+        });
+    }
+
+    private async Task<RejoinNode> InspectNodeAsync(CancellationToken cancellationToken)
+    {
+        if (!File.Exists(Path.Combine(server.Options.DataDirectory, "global", "pg_control")))
+        {
+            return new RejoinNode { HasData = false };
+        }
+
+        var control = await ControlData.ReadAsync(server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
+        var status = await probe.ReadAsync(cancellationToken);
+        var node = new RejoinNode
+        {
+            SystemIdentifier = control.Control.SystemIdentifier.ToString(CultureInfo.InvariantCulture),
+            Running = status.PostmasterPid != 0,
+
+            // A former primary that another program has run in recovery may have WAL beyond its last checkpoint, like any standby.
+            Role = status is { Deposed: true, PostmasterPid: 0 } && control.Control.State == ControlState.ShutDownInRecovery
+                ? NodeRole.Standby
+                : status.Role,
+            CleanShutdown = control.Control.IsClean,
+            Checkpoint = control.Control.CheckpointLsn,
+            CanBeRewound = control.CanBeRewound,
+            HalfRewound = server.Rewinding().Phase != RewindPhase.None,
+        };
+        if (status is { State: NodeState.Running or NodeState.NotStreaming, Timeline: > 0 })
+        {
+            return node with
+            {
+                History = OwnWal.ReadHistory(server.InData("pg_wal"), status.Timeline),
+                WalEnd = status.Lsn,
+                NextWal = status.State == NodeState.NotStreaming ? status.ReplayLsn : null,
+            };
+        }
+
+        var wal = OwnWal.Read(server.Options.DataDirectory, control);
+        return node with { History = wal.History, WalEnd = wal.End, NextWal = wal.End };
+    }
+
+    /// <summary>What takes a while to find out, and is asked for only where it decides: a server that runs may have more on disk than it has replayed, and an archive what its upstream has not.</summary>
+    private async Task<Lsn?> FindNextWalAsync(RejoinNode node, CancellationToken cancellationToken) =>
+        await server.Tools().HasRestoreCommandAsync(server.ConfigArguments, cancellationToken) ? null
+            : !node.Running ? node.NextWal
+            : OwnWal.Read(server.Options.DataDirectory, await ControlData.ReadAsync(server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken)).End;
+}

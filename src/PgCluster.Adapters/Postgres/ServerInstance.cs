@@ -1,0 +1,103 @@
+using Microsoft.Extensions.Logging;
+using Npgsql;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>
+/// What every part of <see cref="LocalPostgresServer"/> needs: the server's files and programs, the account that owns them, and the
+/// gate that serializes changes to them.
+/// </summary>
+internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider time, ILogger logger) : IDisposable
+{
+    internal const string StandbySignal = "standby.signal";
+    internal const UnixFileMode PrivateFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+    private const int ProtocolPollMs = 1;
+
+    private readonly SemaphoreSlim _gate = new(1, 1);
+    private OsAccount? _owner;
+
+    /// <summary>The options, with the log file's default applied.</summary>
+    internal LocalPostgresOptions Options { get; } =
+        options.LogFile.Length > 0 ? options : options with { LogFile = ServerLogFile.Outside(options.DataDirectory) };
+
+    internal TimeProvider Time => time;
+
+    internal ILogger Logger => logger;
+
+    /// <summary>Who the server runs as. A data directory that is still to be made belongs to the owner of the directory around it.</summary>
+    internal OsAccount? Owner => _owner ??= Directory.Exists(Options.DataDirectory) ? OsAccount.ToActAs(Options.DataDirectory)
+        : Path.GetDirectoryName(Path.GetFullPath(Path.TrimEndingDirectorySeparator(Options.DataDirectory))) is { } parent && Directory.Exists(parent)
+            ? OsAccount.ToActAs(parent)
+            : null;
+
+    internal DeposedMark Mark => new(Options.DataDirectory);
+
+    internal FallbackConfiguration Fallback => new(Options.DataDirectory, Owner);
+
+    internal string[] ConfigArguments => PackagedServer.Arguments(PostgresBinaries.ReadMajor(Options.DataDirectory), FindConfigFile());
+
+    /// <summary>
+    /// The gate is held while files change or a process is created, never while waiting for PostgreSQL: a stop must not queue behind a
+    /// start that hangs. A method whose name ends in _NeedsGate expects its caller to hold it.
+    /// </summary>
+    internal async Task<HeldGate> EnterGateAsync(CancellationToken cancellationToken)
+    {
+        await _gate.WaitAsync(cancellationToken);
+        return new HeldGate(_gate);
+    }
+
+    public void Dispose() => _gate.Dispose();
+
+    internal string InData(string name) => Path.Combine(Options.DataDirectory, name);
+
+    internal NodeRole RoleOnDisk() =>
+        IsStandbyOnDisk() || File.Exists(InData("recovery.signal")) ? NodeRole.Standby : NodeRole.Primary;
+
+    internal bool IsStandbyOnDisk() => File.Exists(InData(StandbySignal)) && !Mark.IsSet;
+
+    internal bool IsDeposed() => Mark.IsSet && !File.Exists(InData("recovery.signal"));
+
+    internal bool IsRestoring() => File.Exists(InData("recovery.signal")) && !IsStandbyOnDisk();
+
+    internal Task<ControlFile> ReadControlAsync(CancellationToken cancellationToken) =>
+        ControlFile.ReadAsync(Options.DataDirectory, FindBinDirectory, Time, cancellationToken);
+
+    internal string FindBinDirectory() =>
+        Options.BinDirectory.Length > 0 ? Options.BinDirectory : PostgresBinaries.Find(PostgresBinaries.ReadMajor(Options.DataDirectory));
+
+    internal string FindConfigFile() =>
+        Options.ConfigFile.Length > 0 ? Options.ConfigFile : new ConfigFileLocator(Options.DataDirectory).Find();
+
+    internal void RememberConfigFile() => new ConfigFileLocator(Options.DataDirectory).Remember(Owner);
+
+    internal RejoinTools Tools() => new(Options.NodeName, Options.DataDirectory, FindBinDirectory(), Owner, Time);
+
+    internal StartTrial Trial() => new(Options, FindBinDirectory(), FindConfigFile(), Owner, Time);
+
+    internal KeptWal Kept() => new(Options, Owner, Time, Logger);
+
+    internal RewindWork Rewinding() => new(Options.DataDirectory, Options.HomeDirectory);
+
+    internal CopySwap Swap() => new(CopyPlace.OfData(Options.DataDirectory), Owner);
+
+    internal NewCluster New() => new(Options.DataDirectory, Owner);
+
+    internal Task PollDelayAsync(CancellationToken cancellationToken) =>
+        Task.Delay(TimeSpan.FromMilliseconds(ProtocolPollMs), Time, cancellationToken);
+
+    internal long ElapsedMs(long began) => (long)Time.GetElapsedTime(began).TotalMilliseconds;
+
+    internal PgClusterException Unavailable(string what, Exception? cause = null) =>
+        new(Reason.PostgresUnavailable, $"PostgreSQL of {Options.NodeName} {what}{(cause is null ? "." : $": {Describe(cause)}")}", cause)
+        {
+            Target = Options.NodeName,
+        };
+
+    internal static string Describe(Exception cause) =>
+        cause is PostgresException postgres ? $"{postgres.SqlState} {postgres.MessageText}" : cause.Message;
+
+    internal readonly struct HeldGate(SemaphoreSlim gate) : IDisposable
+    {
+        public void Dispose() => gate.Release();
+    }
+}

@@ -1,0 +1,85 @@
+using System.Globalization;
+using PgCluster.Adapters.Process;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>Waits for, or removes, the processes and lock files that a dead postmaster has left.</summary>
+internal sealed class ServerLeftovers(ServerInstance server, ServerSettings settings)
+{
+    private static readonly TimeSpan LeftoverPoll = TimeSpan.FromMilliseconds(10);
+
+    /// <summary>
+    /// A postmaster that was killed leaves a file that PostgreSQL believes in as long as any process has that number, its own zombie included, and
+    /// backends that hold the shared memory for a moment longer. Waits for both, because a start before that fails.
+    /// </summary>
+    internal async Task ClearAsync(CancellationToken cancellationToken)
+    {
+        var began = server.Time.GetTimestamp();
+        while (PostmasterFile.Read(server.Options.DataDirectory) is { } file && ProcessStat.Read(file.Pid) is { } stat)
+        {
+            if (!stat.IsZombie)
+            {
+                // Not one of this data directory, or it would have been found: after a restart of the machine or container numbers repeat.
+                // Should backends be left all the same, PostgreSQL sees them by the shared memory they are attached to.
+                PostgresLog.StalePidFile(server.Logger, server.Options.NodeName, file.Pid);
+                File.Delete(server.InData(PostmasterFile.FileName));
+                break;
+            }
+
+            if (server.Time.GetElapsedTime(began) > server.Options.LeftoverTimeout)
+            {
+                throw server.Unavailable(string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"cannot be started: its postmaster {file.Pid} is dead, but its parent, process {stat.ParentPid}, has not taken notice for {server.Options.LeftoverTimeout.TotalSeconds:0.###} s, and until then PostgreSQL takes it for alive"));
+            }
+
+            await Task.Delay(LeftoverPoll, server.Time, cancellationToken);
+        }
+
+        await WaitForBackendsAsync(cancellationToken);
+
+        // A power cut leaves it empty or full of zeros. No process works in the data directory, so none is about to write it.
+        if (File.Exists(server.InData(PostmasterFile.FileName)) && PostmasterFile.Read(server.Options.DataDirectory) is null)
+        {
+            File.Delete(server.InData(PostmasterFile.FileName));
+            PostgresLog.LockFileRemoved(server.Logger, server.Options.NodeName, server.InData(PostmasterFile.FileName));
+        }
+    }
+
+    /// <summary>Only after a failed start: finding the socket directories takes as long as a start. False when no file was stale.</summary>
+    internal async Task<bool> RemoveSocketLocksAsync(CancellationToken cancellationToken)
+    {
+        var directories = await settings.ReadConfiguredAsync("unix_socket_directories", cancellationToken);
+        try
+        {
+            var removed = directories is null || DataDirectoryProcesses.FindAll(server.Options.DataDirectory).Count > 0 ? []
+                : StaleLockFiles.Remove(server.Options.DataDirectory, directories, server.Options.Port, server.Owner);
+            foreach (var file in removed)
+            {
+                PostgresLog.LockFileRemoved(server.Logger, server.Options.NodeName, file);
+            }
+
+            return removed.Count > 0;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // The error of the start names the file.
+            return false;
+        }
+    }
+
+    internal async Task WaitForBackendsAsync(CancellationToken cancellationToken)
+    {
+        var began = server.Time.GetTimestamp();
+        while (DataDirectoryProcesses.FindAll(server.Options.DataDirectory) is { Count: > 0 } left)
+        {
+            if (server.Time.GetElapsedTime(began) > server.Options.LeftoverTimeout)
+            {
+                var pids = string.Join(", ", left.Select(process => process.Pid.ToString(CultureInfo.InvariantCulture)));
+                throw server.Unavailable($"has no postmaster, but processes of it still run: {pids}");
+            }
+
+            await Task.Delay(LeftoverPoll, server.Time, cancellationToken);
+        }
+    }
+}

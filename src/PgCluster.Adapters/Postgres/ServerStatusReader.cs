@@ -1,0 +1,165 @@
+using System.Globalization;
+using System.Text.Json;
+using Npgsql;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Nodes;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>The regular probe of the local server: its process, its data directory and, if it answers, the server itself.</summary>
+internal sealed class ServerStatusReader(
+    ServerInstance server, PostmasterTracker tracker, ServerSql db, ServerArchive archive, StandbyRestart restart,
+    BaseBackupObstacles obstacles, UnreplayedWal unreplayed)
+{
+    private readonly CollationWatch _collations = new(server.Time);
+    private readonly ProgramWatch _program = new(server.Time);
+    private readonly DurabilityProbe _durability = new();
+
+    internal async Task<PostgresStatus> ReadAsync(CancellationToken cancellationToken)
+    {
+        if (tracker.Find() is not { } postmaster)
+        {
+            return await ProbeDownAsync(cancellationToken);
+        }
+
+        if (server.IsDeposed())
+        {
+            // It may answer as a standby, but its WAL has not been compared with the leader's.
+            return await ProbeDownAsync(cancellationToken) with
+            {
+                State = NodeState.Starting,
+                PostmasterPid = postmaster.Pid,
+                ShuttingDown = PostmasterFile.Read(server.Options.DataDirectory) is { Status: "stopping" },
+                Evidence = string.Create(CultureInfo.InvariantCulture, $"postmaster {postmaster.Pid} runs, but this node is no longer the primary"),
+            };
+        }
+
+        try
+        {
+            var json = await db.ScalarAsync(ProbeQuery.Sql, cancellationToken);
+            var status = await WithChecksAsync(ProbeQuery.Parse(json!, postmaster.Pid), json!, cancellationToken);
+            if (status.PendingSettings.Count > 0)
+            {
+                status = ProbeQuery.WithPending(status, await db.AskIfAllowedAsync(ProbeQuery.PendingSql, cancellationToken));
+            }
+
+            if (status.State == NodeState.NotStreaming)
+            {
+                // Up to 15 a postmaster may go to sleep, for up to a minute, right after it was asked for a WAL receiver. Any signal wakes it, and
+                // this one means nothing to it without a message.
+                postmaster.Signal(UnixSignal.User1);
+                status = ProbeQuery.WithUnreplayed(status, json!, unreplayed, cancellationToken);
+            }
+
+            status = await archive.WithArchiveAsync(status, postmaster, cancellationToken);
+            status = await restart.WithFallbackAsync(status, postmaster, cancellationToken);
+            return status with
+            {
+                Restoring = server.IsRestoring(),
+                PendingSettings = _program.Read(postmaster.Pid, status.ServerVersion, server.Owner) is { } program
+                    ? [.. status.PendingSettings, program]
+                    : status.PendingSettings,
+                CopyObstacle = obstacles.KnownCopyObstacle(postmaster),
+                OtherCollations = await _collations.ReadAsync(
+                    postmaster.Pid, server.Options.DataDirectory, sql => db.ScalarAsync(sql, cancellationToken)),
+            };
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // Not by its replay alone: an election would take what it has acknowledged for lost.
+            throw server.Unavailable("does not tell how much WAL it has", e);
+        }
+        catch (Exception e) when (e is NpgsqlException or TimeoutException or JsonException && !cancellationToken.IsCancellationRequested)
+        {
+            return postmaster.IsRunning
+                ? await ProbeSilentAsync(postmaster, e, cancellationToken)
+                : await ProbeDownAsync(cancellationToken);
+        }
+    }
+
+    /// <summary>Completes a regular probe.</summary>
+    /// <param name="json">The result of <see cref="ProbeQuery.Sql"/>.</param>
+    private async Task<PostgresStatus> WithChecksAsync(PostgresStatus status, string json, CancellationToken cancellationToken) => status with
+    {
+        DurabilityGaps = await _durability.ReadAsync(json, status, sql => db.AskIfAllowedAsync(sql, cancellationToken)),
+    };
+
+    private async Task<PostgresStatus> ProbeDownAsync(CancellationToken cancellationToken)
+    {
+        var status = new PostgresStatus { State = NodeState.Unknown };
+        try
+        {
+            var control = await server.ReadControlAsync(cancellationToken);
+
+            // A base backup carries its source's pg_control: it has never run, let alone crashed.
+            var isFreshBackup = !control.IsClean && File.Exists(server.InData("backup_label"));
+            return status with
+            {
+                State = control.IsClean || isFreshBackup ? NodeState.Stopped : NodeState.Crashed,
+                Data = DataDirectoryState.Cluster,
+                Role = server.RoleOnDisk(),
+                Deposed = server.IsDeposed(),
+                Restoring = server.IsRestoring(),
+                Timeline = server.RoleOnDisk() == NodeRole.Primary ? OwnWal.NewestTimeline(server.Options.DataDirectory, control.Timeline) : control.Timeline,
+                Lsn = control.CheckpointLsn,
+                SystemIdentifier = control.SystemIdentifier.ToString(CultureInfo.InvariantCulture),
+                ServerVersion = PostgresBinaries.ReadMajor(server.Options.DataDirectory)?.ToString(CultureInfo.InvariantCulture),
+                Evidence = isFreshBackup
+                    ? "no postmaster runs; the data directory is a base backup that was not started yet"
+                    : $"no postmaster runs; pg_control says {control.State}, checkpoint {control.CheckpointLsn}",
+            };
+        }
+        catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException)
+        {
+            status = LookAtDirectory(status with { Evidence = $"no postmaster runs; {e.Message}" });
+        }
+
+        try
+        {
+            // Checked again, because an operator who has corrected the files adds the node again at once.
+            return status.Data == DataDirectoryState.Empty && obstacles.HasConfigurationObstacle
+                ? status with { CopyObstacle = await obstacles.FindConfigurationObstacleAsync(cancellationToken) }
+                : status;
+        }
+        catch (PgClusterException)
+        {
+            return status;
+        }
+    }
+
+    private PostgresStatus LookAtDirectory(PostgresStatus status)
+    {
+        try
+        {
+            return server.Swap().IsCutShort ? status with { Data = DataDirectoryState.Empty, Evidence = "a new copy was being put in place when its agent ended, and has to be made again" }
+                : CopyPlace.OfData(server.Options.DataDirectory).IsEmpty
+                ? status with { Data = DataDirectoryState.Empty, Evidence = $"there is no server yet: the data directory {server.Options.DataDirectory} is {(Directory.Exists(server.Options.DataDirectory) ? "empty" : "missing")}" }
+                : File.Exists(server.InData(Path.Combine("global", "pg_control"))) ? status
+                : status with { Data = DataDirectoryState.Other, Evidence = $"the data directory {server.Options.DataDirectory} is not empty, and what is in it is no database cluster" };
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            return status with { Evidence = $"the data directory {server.Options.DataDirectory} cannot be read: {e.Message}" };
+        }
+    }
+
+    private async Task<PostgresStatus> ProbeSilentAsync(ProcessIdentity postmaster, Exception cause, CancellationToken cancellationToken)
+    {
+        var file = PostmasterFile.Read(server.Options.DataDirectory);
+
+        // 57P03: it said itself that it is starting up or shutting down. Before it listens, only its own file says so.
+        var isStarting = cause is PostgresException { SqlState: PostgresErrorCodes.CannotConnectNow }
+            || file is null || file.Pid != postmaster.Pid || file.Status != "ready";
+        var down = await ProbeDownAsync(cancellationToken);
+        return down with
+        {
+            State = isStarting ? NodeState.Starting : NodeState.Unknown,
+            PostmasterPid = postmaster.Pid,
+            ShuttingDown = file is { Status: "stopping" },
+            RefusesAgent = !isStarting && (ServerProbe.IsRefusal(cause) || cause is PostgresException { SqlState: PostgresErrorCodes.TooManyConnections }),
+            Evidence = string.Create(
+                CultureInfo.InvariantCulture,
+                $"postmaster {postmaster.Pid} runs ({(file is { Status.Length: > 0 } ? file.Status : "starting")}) but does not answer: {ServerInstance.Describe(cause)}"),
+        };
+    }
+}

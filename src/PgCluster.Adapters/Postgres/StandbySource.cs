@@ -1,0 +1,159 @@
+using System.Globalization;
+using PgCluster.Adapters.Process;
+using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Rejoin;
+
+namespace PgCluster.Adapters.Postgres;
+
+/// <summary>Turns the local data directory into that of a standby, with pg_rewind or pg_basebackup.</summary>
+internal sealed class StandbySource(
+    ServerInstance server, PostmasterTracker tracker, ServerSql db, ServerSettings settings, UpstreamConfig upstreamConfig,
+    RestoreCommandOverride restore, ServerLeftovers leftovers, PostmasterProcess process, BaseBackupObstacles obstacles,
+    ServerStatusReader probe, RejoinInspection inspection) : IStandbySource
+{
+    private static readonly TimeSpan StreamingPoll = TimeSpan.FromMilliseconds(20);
+
+    public Task<RejoinSituation> InspectAsync(UpstreamAddress upstream, CancellationToken cancellationToken) =>
+        inspection.RunAsync(upstream, cancellationToken);
+
+    public async Task<long> GetCopySizeAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
+    {
+        var link = await upstreamConfig.LinkAsync(upstream, cancellationToken);
+        return await upstreamConfig.ReachAsync(upstream, () => link.ReadSizeAsync(cancellationToken));
+    }
+
+    public async Task<RejoinResult> RewindAsync(
+        UpstreamAddress upstream, bool keepCopy, CancellationToken cancellationToken, Action<CopyProgress>? progress = null)
+    {
+        var began = server.Time.GetTimestamp();
+        using var gate = await server.EnterGateAsync(cancellationToken);
+        await RefuseRunning_NeedsGateAsync("rewound", cancellationToken);
+        var link = await upstreamConfig.LinkAsync(upstream, cancellationToken);
+
+        // pg_rewind may need WAL from the archive.
+        settings.Edit_NeedsGate(restore.Resume);
+        server.RememberConfigFile();
+        var rewind = new PgRewind(
+            server.Options.DataDirectory, server.FindBinDirectory(), server.FindConfigFile(), server.Rewinding(), link, server.Tools(), server.Owner, server.Time);
+        var changed = await upstreamConfig.ReachAsync(upstream, () => rewind.RunAsync(progress, cancellationToken));
+        var inForce = await upstreamConfig.ConnectionInForceAsync(cancellationToken);
+        settings.Edit_NeedsGate(conf => upstreamConfig.SetUpstream(conf, upstream, inForce));
+        DurableFile.Delete(server.InData(UpstreamConfig.DetachedConnectionFile));
+        DurableFile.Write(server.InData(ServerInstance.StandbySignal), "", ServerInstance.PrivateFile, server.Owner);
+        var kept = rewind.Finish(keepCopy, server.Kept());
+        PostgresLog.Rewound(server.Logger, server.Options.NodeName, upstream.Name, changed, kept ?? "", server.ElapsedMs(began));
+        return new RejoinResult(changed, kept);
+    }
+
+    public async Task<RejoinResult> CloneAsync(
+        UpstreamAddress upstream, bool keepOld, Func<CancellationToken, Task>? start, CancellationToken cancellationToken,
+        Action<CopyProgress>? progress = null)
+    {
+        var began = server.Time.GetTimestamp();
+        var kept = await ReplaceDataAsync(upstream, keepOld, progress, cancellationToken);
+        await restore.SuspendForStartAsync(cancellationToken);
+        await (start ?? process.StartAsync)(cancellationToken);
+        while (await probe.ReadAsync(cancellationToken) is { State: not NodeState.Running } status)
+        {
+            if (status.PostmasterPid == 0)
+            {
+                throw server.Unavailable($"ended before its new base backup streamed from {upstream.Name}. Its log is {server.Options.LogFile}");
+            }
+
+            await Task.Delay(StreamingPoll, server.Time, cancellationToken);
+        }
+
+        BaseBackup.RemoveLeftovers(CopyPlace.Find(server.Options.DataDirectory));
+        PostgresLog.Cloned(server.Logger, server.Options.NodeName, upstream.Name, kept ?? "", server.ElapsedMs(began));
+        return new RejoinResult(true, kept);
+    }
+
+    public async Task CleanUpAfterRejoinAsync(CancellationToken cancellationToken)
+    {
+        using var gate = await server.EnterGateAsync(cancellationToken);
+        if (tracker.Find() is null)
+        {
+            throw server.Unavailable("does not run: what a clone left behind may still be needed");
+        }
+
+        await server.Tools().EndLeftoversAsync(cancellationToken);
+        BaseBackup.RemoveLeftovers(CopyPlace.Find(server.Options.DataDirectory));
+        server.New().RemoveLeftovers();
+    }
+
+    /// <summary>Takes the base backup and puts it in place. Returns where the old data directory or its WAL is kept.</summary>
+    private async Task<string?> ReplaceDataAsync(
+        UpstreamAddress upstream, bool keepOld, Action<CopyProgress>? progress, CancellationToken cancellationToken)
+    {
+        using var gate = await server.EnterGateAsync(cancellationToken);
+        try
+        {
+            await RefuseRunning_NeedsGateAsync("cloned", cancellationToken);
+            server.Swap().TakeBack();
+            server.RememberConfigFile();
+            var link = await upstreamConfig.LinkAsync(upstream, cancellationToken);
+            var backup = new BaseBackup(server.Options.DataDirectory, server.Rewinding(), link, server.Tools(), server.Owner, server.Time);
+
+            // A node that has no configuration of its own gets the upstream's, which says where the upstream listens.
+            var hasOwn = (Directory.Exists(server.Options.DataDirectory) && NodeFiles.Find(server.Options.DataDirectory).Count > 0)
+                || await upstreamConfig.ReachAsync(upstream, () => obstacles.NeedsOwnConfigurationAsync(link, cancellationToken));
+            var listens = hasOwn ? null : await upstreamConfig.ReachAsync(upstream, () => link.ReadListenAddressesAsync(cancellationToken));
+            var inForce = await upstreamConfig.ConnectionInForceAsync(cancellationToken);
+            var clone = await upstreamConfig.ReachAsync(upstream, () => backup.CopyAsync(progress, cancellationToken));
+            settings.Edit_NeedsGate(
+                conf => upstreamConfig.SetUpstream(conf, upstream, inForce) | (listens is not null && SetOwnAddress(conf, listens, upstream)), clone);
+            DurableFile.Delete(Path.Combine(clone, UpstreamConfig.DetachedConnectionFile));
+            DurableFile.Write(Path.Combine(clone, ServerInstance.StandbySignal), "", ServerInstance.PrivateFile, server.Owner);
+            var wal = keepOld ? null : await KeepWalAsync(link, cancellationToken);
+            return backup.Swap(keepOld) ?? wal;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw server.Unavailable("cannot put its new copy in place", e);
+        }
+    }
+
+    /// <summary>Copies the WAL that a new base backup is about to replace, unless the upstream has all of it.</summary>
+    private async Task<string?> KeepWalAsync(UpstreamLink link, CancellationToken cancellationToken)
+    {
+        if (PgRewind.DiscardedFiles(server.Rewinding()) is { } saved)
+        {
+            return server.Kept().Keep(saved, move: false);
+        }
+
+        if (!File.Exists(server.InData(Path.Combine("global", "pg_control"))))
+        {
+            return null;
+        }
+
+        var upstream = await upstreamConfig.ReachAsync(link.Upstream, () => link.ReadAsync(cancellationToken));
+        try
+        {
+            var control = await ControlData.ReadAsync(server.Options.DataDirectory, server.FindBinDirectory(), server.Owner, server.Time, cancellationToken);
+            return server.Kept().Keep(OwnWal.Read(server.Options.DataDirectory, control).FilesMissingFrom(upstream), move: false);
+        }
+        catch (Exception e) when (e is PgClusterException or IOException or UnauthorizedAccessException or FormatException)
+        {
+            // A damaged data directory is one of the reasons for a base backup.
+            PostgresLog.WalNotKept(server.Logger, server.Options.NodeName, e.Message);
+            return null;
+        }
+    }
+
+    private bool SetOwnAddress(PostgresAutoConf conf, string listens, UpstreamAddress upstream) =>
+        conf.Set("port", server.Options.Port.ToString(CultureInfo.InvariantCulture))
+        | (ListenAddresses.ForCopy(listens, upstream.Host, server.Options.Host) is { } addresses && conf.Set("listen_addresses", addresses));
+
+    private async Task RefuseRunning_NeedsGateAsync(string what, CancellationToken cancellationToken)
+    {
+        if (tracker.Find() is { } postmaster)
+        {
+            throw server.Unavailable(string.Create(
+                CultureInfo.InvariantCulture, $"runs (postmaster {postmaster.Pid}), so it cannot be {what}: stop it first"));
+        }
+
+        await leftovers.ClearAsync(cancellationToken);
+        tracker.Forget();
+        db.Forget();
+    }
+}
