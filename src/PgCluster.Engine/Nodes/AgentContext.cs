@@ -12,7 +12,6 @@ internal abstract class AgentContext(
 {
     private readonly SemaphoreSlim _gate = new(1, 1);
     private volatile TaskCompletionSource _wake = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private (long At, TimeSpan For) _putOff;
     private string? _versionWarning;
 
     public NodeConfig Self => self;
@@ -67,10 +66,9 @@ internal abstract class AgentContext(
     /// <summary>Adds to a probe what the agent knows beyond the server's own answer.</summary>
     private protected virtual PostgresStatus Complete(PostgresStatus status) => status;
 
-    /// <summary>Reads the store for a round, and ends the suspensions whose time is over.</summary>
-    public async Task<ClusterState> ReadStateAsync(IReadOnlyList<string> moreKeys, CancellationToken cancellationToken)
+    /// <summary>Ends the suspensions whose time is over, and remembers the others. Returns the state without the former.</summary>
+    public async Task<ClusterState> UpdateSuspensionsAsync(ClusterState state, CancellationToken cancellationToken)
     {
-        var state = await ClusterState.ReadAsync(store, config, moreKeys, cancellationToken);
         state = await state.EndOverdueSuspensionsAsync(store, time, cancellationToken);
         SuspendedNodes = state.SuspendedNodes;
         return state;
@@ -94,24 +92,6 @@ internal abstract class AgentContext(
         await _gate.WaitAsync(cancellationToken);
         return new Entered(_gate);
     }
-
-    /// <summary>Waits for the gate as a round does: also for the end of <see cref="PutRoundsOff"/>, and meanwhile leaves the gate to commands.</summary>
-    public async Task<IDisposable> EnterRoundAsync(CancellationToken cancellationToken)
-    {
-        var gate = await EnterAsync(cancellationToken);
-        var left = _putOff.For - time.GetElapsedTime(_putOff.At);
-        if (left <= TimeSpan.Zero)
-        {
-            return gate;
-        }
-
-        gate.Dispose();
-        await Task.Delay(left, time, cancellationToken);
-        return await EnterAsync(cancellationToken);
-    }
-
-    /// <summary>No round begins for so long. For whoever holds the gate.</summary>
-    public void PutRoundsOff(TimeSpan length) => _putOff = (time.GetTimestamp(), length);
 
     /// <summary>Makes the next round come at once.</summary>
     public void Wake() => _wake.TrySetResult();

@@ -1,4 +1,3 @@
-using System.Globalization;
 using PgCluster.Engine.Archive;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
@@ -17,6 +16,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
     private readonly NodeContext _node;
     private readonly NodeLeader _leader;
+    private readonly ServerStart _start;
+    private readonly NodeElection _election;
     private readonly NodePromotion _promotion;
     private readonly NodeFailsafe _failsafe;
     private readonly NodeRejoin _rejoin;
@@ -25,8 +26,10 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     private Task _returnTimer = Task.CompletedTask;
 
     internal NodeCommands(
-        NodeContext node, NodeLeader leader, NodePromotion promotion, NodeFailsafe failsafe, NodeRejoin rejoin, RoleLoop roles, CancellationToken stopping)
-        : base(node) => (_node, _leader, _promotion, _failsafe, _rejoin, _roles, _stopping) = (node, leader, promotion, failsafe, rejoin, roles, stopping);
+        NodeContext node, NodeLeader leader, ServerStart start, NodeElection election, NodePromotion promotion, NodeFailsafe failsafe,
+        NodeRejoin rejoin, RoleLoop roles, CancellationToken stopping)
+        : base(node) => (_node, _leader, _start, _election, _promotion, _failsafe, _rejoin, _roles, _stopping) =
+            (node, leader, start, election, promotion, failsafe, rejoin, roles, stopping);
 
     /// <summary>What still watches over a server that an operation stopped.</summary>
     internal Task ReturnTimer => _returnTimer;
@@ -44,7 +47,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
     public async Task<PostgresShutdown> StopPrimaryAsync(OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken);
+        using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
         var probe = _node.Server.ProbeAsync(cancellationToken);
         await Task.WhenAll(VerifyAsync(operation, cancellationToken), probe);
         var status = await probe;
@@ -80,14 +83,20 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     /// <summary>See <see cref="INodeAgent.RestartPrimaryAsync"/>. The lock need not be held: an operation that lost it has to be undone too.</summary>
     public async Task RestartPrimaryAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken);
-        if (await SettleAsync(operation.Id, cancellationToken) != NodeAction.Start)
+        (NodeAction Action, RunningJob Job) settling;
+        using (await _node.Jobs.EnterIdleAsync(cancellationToken))
+        {
+            settling = await BeginSettleAsync(operation.Id, cancellationToken);
+        }
+
+        await settling.Job.CompleteAsync();
+        if (settling.Action != NodeAction.Start)
         {
             throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} was decided for its target: {Name} replicates from it") { Target = Name };
         }
     }
 
-    public Task<NodeReport> VoteAsync(CancellationToken cancellationToken) => _promotion.VoteAsync(cancellationToken);
+    public Task<NodeReport> VoteAsync(CancellationToken cancellationToken) => _election.VoteAsync(cancellationToken);
 
     public Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken)
     {
@@ -97,7 +106,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
     public async Task<Promotion> PromoteAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken);
+        using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
 
         // A look that the server did not answer in time says nothing of its timeline, and the leader's record would carry a wrong one.
         var before = _node.Status is { Role: NodeRole.Standby, State: NodeState.Running, Timeline: > 0 } seen ? seen : await _node.Server.ProbeAsync(cancellationToken);
@@ -110,7 +119,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     {
         upstream = _node.Known(upstream);
         int timeline;
-        using (await _node.EnterAsync(cancellationToken))
+        using (await _node.Jobs.EnterIdleAsync(cancellationToken))
         {
             await VerifyAsync(operation, cancellationToken);
             timeline = await TimelineOfAsync(operation, upstream, cancellationToken);
@@ -136,7 +145,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     public async Task AdoptAsync(OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken)
     {
         upstream = _node.Known(upstream);
-        using (await _node.EnterAsync(cancellationToken))
+        using (await _node.Jobs.EnterIdleAsync(cancellationToken))
         {
             await VerifyLockAsync(operation, cancellationToken);
             var status = await _node.Server.ProbeAsync(cancellationToken);
@@ -158,7 +167,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
     public async Task<string> MakeServerAsync(OperationToken operation, string locale, string encoding, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken);
+        using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
         await VerifyLockAsync(operation, cancellationToken);
         await RefuseIfKnownAsync(cancellationToken);
         return await _node.Server.Setup.MakeNewAsync(NewServerOrder.For(_node.Config, _node.Self, operation.Id, locale, encoding), cancellationToken);
@@ -166,7 +175,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
     public async Task BeginServerAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken);
+        using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
         await VerifyLockAsync(operation, cancellationToken);
         await RefuseIfKnownAsync(cancellationToken);
         await _node.Server.Setup.PlaceNewAsync(operation.Id, cancellationToken);
@@ -178,7 +187,7 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
     public async Task<bool> DiscardServerAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken);
+        using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
         return await _node.Server.Setup.DiscardNewAsync(operation.Id, cancellationToken);
     }
 
@@ -218,21 +227,42 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
 
     public override async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken);
-        await VerifyLockAsync(operation, cancellationToken);
-
-        // Only a copy that a person has asked for may take the place of what is not this cluster's.
-        if (order.Request != RepairMethod.Clone)
+        Task<RejoinOutcome> job;
+        using (await _node.Jobs.EnterIdleAsync(cancellationToken))
         {
-            _node.RefuseUnlessOurs(_node.Status);
+            await VerifyLockAsync(operation, cancellationToken);
+
+            // Only a copy that a person has asked for may take the place of what is not this cluster's.
+            if (order.Request != RepairMethod.Clone)
+            {
+                _node.RefuseUnlessOurs(_node.Status);
+            }
+
+            job = await _rejoin.BeginAsync(await WithSlotAsync(_node.Known(upstream), cancellationToken), order, cancellationToken);
         }
 
-        return await _rejoin.RunAsync(await WithSlotAsync(_node.Known(upstream), cancellationToken), order, cancellationToken);
+        return await job;
     }
 
     public async Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken)
     {
-        using var gate = await _node.EnterAsync(cancellationToken);
+        var job = await BeginRestartAsync(operation, cancellationToken);
+        var timeout = _node.Config.Failover.RestartTimeout;
+        await Task.WhenAny(job.Ended.WaitAsync(timeout, _node.Time, CancellationToken.None));
+        var failure = job.Ended.IsCompleted
+            ? (await job.Ended)?.Message
+            : $"PostgreSQL is still starting after {DurationText.Format(timeout)} (failover.restart_timeout)";
+        if (failure is not null)
+        {
+            throw new PgClusterException(Reason.PostgresUnavailable, $"{Name} did not come back: {failure}") { Target = Name };
+        }
+
+        _node.Status = await _node.Server.ProbeAsync(CancellationToken.None);
+    }
+
+    private async Task<RunningJob> BeginRestartAsync(OperationToken operation, CancellationToken cancellationToken)
+    {
+        using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
         await VerifyAsync(operation, cancellationToken);
         var status = await _node.Server.ProbeAsync(cancellationToken);
         var isPrimary = status.Role == NodeRole.Primary;
@@ -242,17 +272,11 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         }
 
         // From here on without the caller's token: a server that was told to stop has to be started again.
+        await _node.Jobs.CancelAsync("an operator restarts the server");
         NodeLog.Restarting(_node.Logger, operation.Id, status.Role);
         _node.Intend(i => i.Restart(status.PostmasterPid));
         await FastShutdown.OrImmediateAsync(_node, _node.Config.Failover.MigrateTimeout);
-        var failure = isPrimary ? await _leader.ComeBackAsync() : await StartStandbyAsync();
-        if (failure is not null)
-        {
-            throw new PgClusterException(Reason.PostgresUnavailable, $"{Name} did not come back: {failure}") { Target = Name };
-        }
-
-        _node.Status = await _node.Server.ProbeAsync(CancellationToken.None);
-        _node.Wake();
+        return isPrimary ? _leader.ComeBack() : _start.AsStandby(CancellationToken.None);
     }
 
     public Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken) =>
@@ -272,12 +296,19 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         {
             try
             {
-                using var gate = await _node.EnterAsync(cancellationToken);
-                if (_node.Intent.StoppedFor == operationId)
+                RunningJob job;
+                using (await _node.Jobs.EnterIdleAsync(cancellationToken))
                 {
+                    if (_node.Intent.StoppedFor != operationId)
+                    {
+                        return;
+                    }
+
                     NodeLog.Expired(_node.Logger, operationId);
-                    await SettleAsync(operationId, cancellationToken);
+                    (_, job) = await BeginSettleAsync(operationId, cancellationToken);
                 }
+
+                await job.CompleteAsync();
             }
             catch (PgClusterException e) when (e.Reason == Reason.PlanStale)
             {
@@ -305,27 +336,8 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         }
     }
 
-    private async Task<string?> StartStandbyAsync()
-    {
-        using var budget = new CancellationTokenSource(_node.Config.Failover.RestartTimeout, _node.Time);
-        try
-        {
-            await _node.Server.Process.StartAsync(budget.Token);
-            _node.Intend(i => i.Started());
-            return null;
-        }
-        catch (PgClusterException e)
-        {
-            return e.Message;
-        }
-        catch (OperationCanceledException)
-        {
-            return string.Create(CultureInfo.InvariantCulture, $"it does not accept connections {_node.Config.Failover.RestartTimeout.TotalSeconds:0.###} s after its start (failover.restart_timeout)");
-        }
-    }
-
     /// <summary>Settles an operation that stopped this server: abandoned, it starts as the primary it was; decided for the target, it follows.</summary>
-    private async Task<NodeAction> SettleAsync(string operationId, CancellationToken cancellationToken)
+    private async Task<(NodeAction Action, RunningJob Job)> BeginSettleAsync(string operationId, CancellationToken cancellationToken)
     {
         var decision = await DecisionLog.DecideAsync(_node.Store, operationId, DecisionState.Abandoned, 0, [], cancellationToken);
         var action = decision.State == DecisionState.Promoted && decision.Target != Name ? NodeAction.Follow : NodeAction.Start;
@@ -339,17 +351,23 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
                 throw new PgClusterException(Reason.PlanStale, $"operation {operationId} was abandoned, but {Name} does not lead any more") { Target = Name };
             }
 
-            await _node.Server.Process.StartAsync(_node.Lease.Token);
-        }
-        else
-        {
-            await _node.Server.Replication.FollowAsync(await WithSlotAsync(_node.UpstreamOf(decision.Target), cancellationToken), cancellationToken);
-            await _node.Lease.ReleaseAsync($"it replicates from {decision.Target}", cancellationToken);
+            return (action, Begin(null, _node.Server.Process.StartAsync, _node.Lease.Token));
         }
 
-        _node.Intend(i => i.Settle());
-        _node.Wake();
-        return action;
+        return (action, Begin(decision.Target, FollowTargetAsync, cancellationToken));
+
+        async Task FollowTargetAsync(CancellationToken token)
+        {
+            await _node.Server.Replication.FollowAsync(await WithSlotAsync(_node.UpstreamOf(decision.Target), token), token);
+            await _node.Lease.ReleaseAsync($"it replicates from {decision.Target}", token);
+        }
+
+        RunningJob Begin(string? upstream, Func<CancellationToken, Task> start, CancellationToken limit) =>
+            _node.Jobs.Start(JobKinds.Start, upstream, async (_, token) =>
+            {
+                await start(token);
+                _node.Intend(i => i.Settle());
+            }, limit);
     }
 
     /// <summary>An operation does not wait for the end of the postmaster that it stops, and that one never accepts connections again. Returns the server as it was found.</summary>

@@ -22,6 +22,7 @@ internal sealed class NodeContext : AgentContext
     private readonly IDataDirectory _directory;
     private readonly WriteProbe _writes;
     private long _membersLogged;
+    private string? _logged;
     private ServerIntent _intent = new();
 
     public NodeContext(
@@ -32,6 +33,7 @@ internal sealed class NodeContext : AgentContext
         (_membership, _consensus, _directory, Peers) = (membership, consensus, directory, peers);
         _writes = new WriteProbe(directory, Config.Health.FailoverTimeout / 2, time);
         Records = new RecordAge(store);
+        Jobs = new NodeJobs(this);
         Guard = new NodeGuard(guard, logger);
         Contacts = new PoolerConnections(store, peers, Config, time);
         History = new NodeHistory(self.Name, Config.Name, store, time);
@@ -47,6 +49,8 @@ internal sealed class NodeContext : AgentContext
     public NodeGuard Guard { get; }
 
     public LeaderLease Lease { get; }
+
+    public NodeJobs Jobs { get; }
 
     /// <summary>What this agent has decided by itself.</summary>
     public NodeHistory History { get; }
@@ -80,6 +84,9 @@ internal sealed class NodeContext : AgentContext
     /// <summary>Timestamp since when nobody leads; 0 while somebody does.</summary>
     public long LeaderlessSince { get; set; }
 
+    /// <summary>See <see cref="CrashRule.ChanceForOthers"/>.</summary>
+    public bool OthersHadTheirChance => LeaderlessSince != 0 && Time.GetElapsedTime(LeaderlessSince) > CrashRule.ChanceForOthers(Config);
+
     /// <summary>Timestamp since when this standby streams from nobody; 0 while it streams.</summary>
     public long StrandedSince { get; set; }
 
@@ -105,12 +112,23 @@ internal sealed class NodeContext : AgentContext
         }
     }
 
-    /// <summary>Lets clients wait for the leader after this term.</summary>
-    public PromotionPause BeginPause(string term)
+    /// <summary>Logs an error. One of the node's own server stays part of its state until the server runs.</summary>
+    public void Failed(PgClusterException error)
     {
-        var pause = new PromotionPause(Contacts, Config, Time, term, $"agent of {Self.Name}");
-        pause.Begin();
-        return pause;
+        LogFailure(error);
+        if (error.Reason == Reason.PostgresUnavailable && error.Target == Self.Name)
+        {
+            LastFailure = InOneLine(error.Message);
+        }
+    }
+
+    /// <summary>Logs a message unless it was the last one that was logged this way.</summary>
+    public void LogOnce(Action<ILogger, string> log, string what)
+    {
+        if (Interlocked.Exchange(ref _logged, what) != what)
+        {
+            log(Logger, what);
+        }
     }
 
     public override void LogFailure(PgClusterException error) => NodeLog.RoundFailed(Logger, error.Reason, error.Message);
@@ -122,6 +140,7 @@ internal sealed class NodeContext : AgentContext
         FoundRunning = FoundRunning == true,
         MembersRevision = _membership.Revision,
         CannotLead = Guard.Obstacle ?? _writes.Fault,
+        Job = Jobs.Current?.Info,
     };
 
     /// <summary>True while the nodes that this agent began with are the cluster's.</summary>

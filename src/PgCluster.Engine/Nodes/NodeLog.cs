@@ -101,7 +101,10 @@ internal static partial class NodeLog
     [LoggerMessage(2073, LogLevel.Warning, "Processes of PostgreSQL have received SIGKILL but have not exited. They are probably waiting for a disk")]
     public static partial void KillPending(ILogger logger);
 
-    [LoggerMessage(2015, LogLevel.Error, "This look ended with an error that nobody foresaw")]
+    [LoggerMessage(2074, LogLevel.Warning, "Cancelling the {Job}: {Why}")]
+    public static partial void CancellingJob(ILogger logger, NodeJob job, string why);
+
+    [LoggerMessage(2015, LogLevel.Error, "Unexpected error in the agent")]
     public static partial void Defect(ILogger logger, Exception exception);
 
     [LoggerMessage(2038, LogLevel.Information, "Logical slots dropped that this server has from its time as the primary: {Slots}")]

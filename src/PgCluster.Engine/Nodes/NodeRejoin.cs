@@ -1,7 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Rejoin;
-using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Nodes;
 
@@ -18,12 +17,36 @@ internal sealed class NodeRejoin(NodeContext node)
     // The latest term in which this server streamed from the leader.
     private string? _streamedIn;
 
-    /// <summary>Notes that the server streams from the leader: a timeline that it begins later in this term was never the cluster's.</summary>
-    public void NoteStreaming(NodeSituation situation, UpstreamAddress leader) =>
-        _streamedIn = situation.Server.UpstreamAddress == NodeContext.TextOf(leader) ? situation.Leader!.Term : _streamedIn;
+    // False while a base backup, also one of a previous agent, may have left a directory beside the data directory.
+    private bool _isCleanedUp;
 
-    /// <summary>Brings the server back as a standby of the leader: it follows, or what only it has is taken back, or it starts from a new copy.</summary>
-    public async Task RunAsync(NodeSituation situation, CancellationToken cancellationToken)
+    /// <summary>Keeps a running standby pointed to the leader.</summary>
+    public async Task FollowAsync(NodeSituation situation, CancellationToken cancellationToken)
+    {
+        var leader = node.LeaderOf(situation);
+        var streams = situation.Server.UpstreamAddress == NodeContext.TextOf(leader);
+        if (streams)
+        {
+            // A timeline that the server begins later in this term was never the cluster's.
+            _streamedIn = situation.Leader!.Term;
+
+            // A cancelled job may have started it.
+            node.Intend(i => i.Started());
+        }
+
+        if (!streams || (leader.Slot is { } slot && slot != situation.Server.UpstreamSlot))
+        {
+            await node.Server.Replication.FollowAsync(leader, cancellationToken);
+        }
+        else if (!_isCleanedUp)
+        {
+            await node.Server.StandbySource.CleanUpAfterRejoinAsync(cancellationToken);
+            _isCleanedUp = true;
+        }
+    }
+
+    /// <summary>Chooses between a start, a rewind and a base backup, and starts that job.</summary>
+    public async Task BeginAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
         if (_pause.IsOn(situation.Leader!.Term))
         {
@@ -54,24 +77,33 @@ internal sealed class NodeRejoin(NodeContext node)
             return;
         }
 
-        RejoinOutcome outcome;
-        try
+        var (term, hasData) = (situation.Leader.Term, situation.Server.Data != DataDirectoryState.Empty);
+        node.Jobs.Start(KindOf(plan), leader.Name, async (job, token) =>
         {
-            outcome = await BringBackAsync(plan, leader, rules.BaseBackup, situation.Server.Data != DataDirectoryState.Empty, cancellationToken);
-        }
-        catch (PgClusterException e) when (e.Reason != Reason.PlanStale)
-        {
-            _copyFailedAt = serves ? node.Time.GetTimestamp() : _copyFailedAt;
-            node.LastFailure = NodeContext.InOneLine(e.Message);
-            NodeLog.RejoinFailed(node.Logger, leader.Name, plan.Method, _pause.Fail(situation.Leader!.Term, plan.Method != RejoinMethod.Follow).TotalSeconds);
-            throw;
-        }
+            try
+            {
+                var outcome = await BringBackAsync(job, plan, leader, rules.BaseBackup, hasData, token);
 
-        // A standby that streams again as before is no news.
-        if (outcome.Method != RejoinMethod.Follow || situation.Server.Role == NodeRole.Primary)
-        {
-            Record(plan, outcome, situation.Leader!, began);
-        }
+                // A standby that streams again as before is no news.
+                if (outcome.Method != RejoinMethod.Follow || situation.Server.Role == NodeRole.Primary)
+                {
+                    Record(plan, outcome, situation.Leader, began);
+                }
+            }
+            catch (PgClusterException e) when (e.Reason != Reason.PlanStale)
+            {
+                _copyFailedAt = serves ? node.Time.GetTimestamp() : _copyFailedAt;
+                node.LastFailure = NodeContext.InOneLine(e.Message);
+                NodeLog.RejoinFailed(node.Logger, leader.Name, plan.Method, _pause.Fail(term, plan.Method != RejoinMethod.Follow).TotalSeconds);
+                throw;
+            }
+            catch (OperationCanceledException) when (job.Cancellation is { ByOperator: true } cancellation)
+            {
+                node.LastFailure = $"the {job.Info.Kind} was cancelled: {cancellation.Why}";
+                NodeLog.RejoinFailed(node.Logger, leader.Name, plan.Method, _pause.Cancel(term).TotalSeconds);
+                throw;
+            }
+        }, cancellationToken);
     }
 
     /// <summary>What <see cref="RejoinRule"/> decides by, and what a new copy would bring over where the upstream says so.</summary>
@@ -89,8 +121,8 @@ internal sealed class NodeRejoin(NodeContext node)
         }
     }
 
-    /// <summary>Does what was ordered and no more; see <see cref="ICommonNodeAgent.RejoinAsync"/>.</summary>
-    public async Task<RejoinOutcome> RunAsync(UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
+    /// <summary>Starts the job that was ordered and no more, under the gate. The inner task is its end, to be awaited outside the gate.</summary>
+    public async Task<Task<RejoinOutcome>> BeginAsync(UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
     {
         if (node.Lease.IsHeld)
         {
@@ -99,14 +131,39 @@ internal sealed class NodeRejoin(NodeContext node)
 
         var situation = await node.Server.StandbySource.InspectAsync(upstream, cancellationToken);
         var plan = RejoinRule.Decide(situation, order.Options);
-        return order.Against(plan) is { } against
-            ? throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name}: {against}") { Target = node.Self.Name }
-            : await BringBackAsync(plan, upstream, order.MayClone, situation.Node.HasData, cancellationToken);
+        if (order.Against(plan) is { } against)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name}: {against}") { Target = node.Self.Name };
+        }
+
+        await node.Jobs.CancelAsync("an operator repairs the node");
+        RejoinOutcome? outcome = null;
+        var running = node.Jobs.Start(
+            KindOf(plan), upstream.Name,
+            async (job, token) => outcome = await BringBackAsync(job, plan, upstream, order.MayClone, situation.Node.HasData, token),
+            cancellationToken);
+        return UntilEndedAsync();
+
+        async Task<RejoinOutcome> UntilEndedAsync()
+        {
+            await running.CompleteAsync();
+            return outcome!;
+        }
     }
 
-    private async Task<RejoinOutcome> BringBackAsync(RejoinPlan plan, UpstreamAddress leader, bool mayClone, bool hasData, CancellationToken cancellationToken)
+    private static string KindOf(RejoinPlan plan) => plan.Method switch
+    {
+        RejoinMethod.Rewind => JobKinds.Rewind,
+        RejoinMethod.Clone => JobKinds.BaseBackup,
+        _ => JobKinds.Start,
+    };
+
+    private async Task<RejoinOutcome> BringBackAsync(
+        RunningJob job, RejoinPlan plan, UpstreamAddress leader, bool mayClone, bool hasData, CancellationToken cancellationToken)
     {
         NodeLog.Rejoining(node.Logger, leader.Name, plan.Method, plan.Why);
+        _isCleanedUp = false;
+        node.Intend(i => i.TakeCharge());
         if (plan.Method != RejoinMethod.Follow && hasData)
         {
             // Whatever becomes of this: a later look may go on with it.
@@ -114,72 +171,30 @@ internal sealed class NodeRejoin(NodeContext node)
             await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
         }
 
-        var outcome = await ComeBackUnlessReplacedAsync(plan, leader, mayClone, cancellationToken);
+        var outcome = await ComeBackAsync(job, plan, leader, mayClone, cancellationToken);
         _pause.End();
         node.LastFailure = null;
         node.HasRewrittenWal = false;
         node.StrandedSince = 0;
         node.Intend(i => i.Started());
-        node.Wake();
         return outcome;
     }
 
-    /// <summary>Comes back, or gives up when another node leads: the one that is copied from may be gone, and this agent does nothing else meanwhile.</summary>
-    private async Task<RejoinOutcome> ComeBackUnlessReplacedAsync(RejoinPlan plan, UpstreamAddress leader, bool mayClone, CancellationToken cancellationToken)
-    {
-        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var work = ComeBackAsync(plan, leader, mayClone, end.Token);
-        var replaced = UntilAnotherLeadsAsync(leader.Name, end.Token);
-        await Task.WhenAny(work, replaced);
-        await end.CancelAsync();
-        var successor = await replaced;
-        try
-        {
-            return await work;
-        }
-        catch (OperationCanceledException) when (successor is not null)
-        {
-            throw new PgClusterException(Reason.PlanStale, $"{node.Self.Name} was being brought back behind {leader.Name}, and {successor} leads by now") { Target = node.Self.Name };
-        }
-    }
-
-    /// <summary>The node that leads instead of <paramref name="source"/>, as soon as there is one; null when the wait was ended.</summary>
-    private async Task<string?> UntilAnotherLeadsAsync(string source, CancellationToken cancellationToken)
-    {
-        while (true)
-        {
-            try
-            {
-                await Task.Delay(node.Config.Agent.ProbeInterval, node.Time, cancellationToken);
-                if (await node.Store.GetLeaderAsync(cancellationToken) is { } leader && leader.Node != source)
-                {
-                    return leader.Node;
-                }
-            }
-            catch (PgClusterException)
-            {
-                // Who leads is not known now: asked again.
-            }
-            catch (OperationCanceledException)
-            {
-                return null;
-            }
-        }
-    }
-
-    private async Task<RejoinOutcome> ComeBackAsync(RejoinPlan plan, UpstreamAddress leader, bool mayClone, CancellationToken cancellationToken)
+    private async Task<RejoinOutcome> ComeBackAsync(
+        RunningJob job, RejoinPlan plan, UpstreamAddress leader, bool mayClone, CancellationToken cancellationToken)
     {
         if (plan.Method == RejoinMethod.Rewind)
         {
             try
             {
-                var rewound = await node.Server.StandbySource.RewindAsync(leader, plan.KeepCopy, cancellationToken);
+                var rewound = await node.Server.StandbySource.RewindAsync(leader, plan.KeepCopy, cancellationToken, job.Report);
                 await node.Server.Replication.FollowAsync(leader, cancellationToken);
                 return new RejoinOutcome(RejoinMethod.Rewind, rewound.KeptDirectory);
             }
             catch (PgClusterException e) when (mayClone)
             {
                 NodeLog.RewindFailed(node.Logger, e.Message);
+                job.ContinueAs(JobKinds.BaseBackup);
 
                 // It may have come as far as to start.
                 await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
@@ -192,7 +207,7 @@ internal sealed class NodeRejoin(NodeContext node)
             return new RejoinOutcome(RejoinMethod.Follow, null);
         }
 
-        var cloned = await node.Server.StandbySource.CloneAsync(leader, plan.KeepCopy, null, cancellationToken);
+        var cloned = await node.Server.StandbySource.CloneAsync(leader, plan.KeepCopy, null, cancellationToken, job.Report);
         return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory);
     }
 

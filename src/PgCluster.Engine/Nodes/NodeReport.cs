@@ -24,6 +24,9 @@ internal sealed record NodeReport(string Name, PostgresStatus Postgres, string A
     /// <summary>Why this node must not lead as it is: there is no guard and none can be started. Null when it may, as far as its agent knows.</summary>
     public string? CannotLead { get; init; }
 
+    /// <summary>The job that runs on the node; null when there is none, and from an older agent.</summary>
+    public NodeJob? Job { get; init; }
+
     /// <summary>What the agent sees of Pacemaker; null where that is not the cluster's manager.</summary>
     public Pacemaker.PacemakerReport? Pacemaker { get; init; }
 

@@ -70,6 +70,22 @@ internal enum NodeAction
 
     /// <summary>Leave it alone for now: the cluster is not initialised.</summary>
     Wait,
+
+    /// <summary>Cancel the job that runs: it has lost its purpose.</summary>
+    CancelJob,
+}
+
+/// <summary>What an agent does as soon as the leader key names a new leader.</summary>
+internal enum LeaderReaction
+{
+    /// <summary>Nothing before its next regular round.</summary>
+    None = 0,
+
+    /// <summary>A round, at once.</summary>
+    Round,
+
+    /// <summary>Replicate from the leader without a round, which takes longer than the promotion: commits may wait for this standby.</summary>
+    Follow,
 }
 
 /// <summary>What an agent knows when it decides.</summary>
@@ -77,6 +93,9 @@ internal enum NodeAction
 /// <param name="Server">Its server.</param>
 internal sealed record NodeSituation(string Self, PostgresStatus Server)
 {
+    /// <summary>The job that was running when the probe began; null when there was none.</summary>
+    public NodeJob? Job { get; init; }
+
     /// <summary>Which database system the cluster is; null when nobody has said so yet.</summary>
     public ClusterIdentity? Cluster { get; init; }
 
@@ -170,6 +189,53 @@ internal static class NodeRule
 {
     /// <summary>Decides.</summary>
     public static NodeAction Decide(NodeSituation s) =>
+        s.Job is null ? WithoutJob(s)
+        : WhyJobIsObsolete(s) is not null ? NodeAction.CancelJob
+        : s.Job.OnlyStarts() ? DuringStart(WithoutJob(s))
+
+        // The job owns the data directory, and a probe may show anything. Only a second primary cannot wait.
+        : s is { IsForeign: false, AnotherOutranks: true, Server: { Role: NodeRole.Primary, State: NodeState.Running } } ? NodeAction.Fence
+        : NodeAction.None;
+
+    /// <summary>Why the job that runs has lost its purpose; null when it has not. Without a leader it continues: its upstream may lead again.</summary>
+    public static string? WhyJobIsObsolete(NodeSituation s) =>
+        s.Job?.Upstream is not { } upstream ? null
+        : s.Leader is { } leader ? (leader.Node == upstream ? null : $"{leader.Node} leads now")
+        : s.Server is { Role: NodeRole.Standby, State: NodeState.NotStreaming } ? "no node leads, and this standby can hold an election"
+        : null;
+
+    /// <summary>Decides by the last probe alone, before the next round.</summary>
+    /// <param name="address">Host and port of the leader's server.</param>
+    /// <param name="server">The last probe; null before the first.</param>
+    public static LeaderReaction OnNewLeader(string self, string leader, string address, PostgresStatus? server, bool holdsLease, NodeJob? job) =>
+        leader == self ? (holdsLease ? LeaderReaction.None : LeaderReaction.Round)
+        : job?.OnlyStarts() == false ? LeaderReaction.Round
+        : server is { Role: NodeRole.Standby, State: NodeState.NotStreaming } ? LeaderReaction.Follow
+        : server is { Deposed: true, PostmasterPid: 0 } || server?.UpstreamAddress == address ? LeaderReaction.None
+        : LeaderReaction.Round;
+
+    /// <summary>True when a primary has crashed. After the crash of a backend the postmaster stays, and runs crash recovery.</summary>
+    /// <param name="servingPostmaster">The postmaster that last served clients.</param>
+    public static bool HasCrashed(PostgresStatus server, int servingPostmaster) => server.Role == NodeRole.Primary
+        && (server.State == NodeState.Crashed
+            || (server is { State: NodeState.Starting, ShuttingDown: false } && server.PostmasterPid == servingPostmaster));
+
+    /// <summary>A standby may serve reads while etcd is unreachable. A primary starts only when etcd says that it still is the one.</summary>
+    public static bool StartsWithoutStore(PostgresStatus? server, ClusterIdentity? cluster) =>
+        server is { State: NodeState.Stopped or NodeState.Crashed, Role: NodeRole.Standby, Restoring: false }
+        && cluster?.IsForeign(server.SystemIdentifier) != true;
+
+    /// <summary>
+    /// True when a stopped primary needs standby.signal before <paramref name="action"/>. Where no node takes over automatically, an
+    /// operator may restart the primary by hand until another node leads.
+    /// </summary>
+    /// <param name="anotherMayTakeOver">See <see cref="LeaderLease.Enforced"/>.</param>
+    public static bool IsDeposed(NodeSituation s, NodeAction action, bool anotherMayTakeOver) =>
+        s is { Job: null, IsInitialized: true, IsForeign: false, Server: { Role: NodeRole.Primary, PostmasterPid: 0, Data: DataDirectoryState.Cluster } }
+        && (s.AnotherOutranks || s.IsBeingFenced
+            || (anotherMayTakeOver && (action == NodeAction.ReleaseLeadership || (s.Leader is null && !s.HoldsLease))));
+
+    private static NodeAction WithoutJob(NodeSituation s) =>
         s.IsForeign ? NodeAction.LeaveAlone
         : !s.IsInitialized && !s.MayBegin ? NodeAction.Wait
         : s.Server.Restoring ? BeingRestored(s)
@@ -178,15 +244,12 @@ internal static class NodeRule
         : s.Server.Data == DataDirectoryState.Empty ? Empty(s)
         : OfThisCluster(s);
 
-    /// <summary>
-    /// True when a stopped primary needs standby.signal before <paramref name="action"/>. Where no node takes over automatically, an
-    /// operator may restart the primary by hand until another node leads.
-    /// </summary>
-    /// <param name="anotherMayTakeOver">See <see cref="LeaderLease.Enforced"/>.</param>
-    public static bool IsDeposed(NodeSituation s, NodeAction action, bool anotherMayTakeOver) =>
-        s is { IsInitialized: true, IsForeign: false, Server: { Role: NodeRole.Primary, PostmasterPid: 0, Data: DataDirectoryState.Cluster } }
-        && (s.AnotherOutranks || s.IsBeingFenced
-            || (anotherMayTakeOver && (action == NodeAction.ReleaseLeadership || (s.Leader is null && !s.HoldsLease))));
+    /// <summary>A server that is being started looks stopped until its postmaster exists. It may still have to be stopped or replaced.</summary>
+    private static NodeAction DuringStart(NodeAction action) =>
+        action is NodeAction.Start or NodeAction.StartRestore or NodeAction.Recover or NodeAction.LeadAgain or NodeAction.ReleaseLeadership
+            or NodeAction.Rejoin or NodeAction.Settle
+            ? NodeAction.None
+            : action;
 
     private static NodeAction OfThisCluster(NodeSituation s) => s.Server switch
     {

@@ -14,9 +14,9 @@ internal sealed class RecordAge(IClusterStore store)
     public bool IsOutdated => _outdatedRevision is not null || store.Generation != _generation;
 
     /// <summary>Takes what a round has read. True in the first round after the store has gone back.</summary>
-    public bool Follow(ClusterState state)
+    public bool Follow(ClusterState state, int generation)
     {
-        var (generation, revision) = (store.Generation, state[StoreKeys.LastLeader]?.ModRevision ?? 0);
+        var revision = state[StoreKeys.LastLeader]?.ModRevision ?? 0;
         var wentBack = generation != _generation;
         (_outdatedRevision, _generation) = (wentBack || revision == _outdatedRevision ? revision : null, generation);
         return wentBack;

@@ -33,6 +33,13 @@ internal sealed class RejoinPause(TimeProvider time)
         return _length = doubled < most ? doubled : most;
     }
 
+    /// <summary>An operator has cancelled the job, and needs time to act before the next one; returns how long that is.</summary>
+    public TimeSpan Cancel(string term)
+    {
+        Fail(term, copies: true);
+        return _length = Longest;
+    }
+
     /// <summary>Forgets what has failed.</summary>
     public void End() => _failures = 0;
 }

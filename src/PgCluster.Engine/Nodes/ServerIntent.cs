@@ -29,6 +29,9 @@ internal sealed record ServerIntent
     /// <summary>The agent stops the server, or takes charge of one that is down.</summary>
     public ServerIntent Stop() => this with { StoppedByAgent = true };
 
+    /// <summary>A job begins to bring the server up. If it fails after the first round, a later round may still try again.</summary>
+    public ServerIntent TakeCharge() => Starting ? Stop() : this;
+
     public ServerIntent Restart(int postmaster) => this with { StoppedByAgent = true, EndsOnCommand = postmaster };
 
     public ServerIntent Started() => this with { StoppedByAgent = false };

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Switchover;
 using PgCluster.Engine.Topology;
@@ -71,7 +72,7 @@ internal sealed class PacemakerSupervisor : AgentLoop, IAsyncDisposable
         await _publisher.ReconcileAsync(before, look, own, cancellationToken);
         await _node.Report.PutAsync(_node.Describe(own), cancellationToken);
 
-        var state = await _node.ReadStateAsync([], cancellationToken);
+        var state = await _node.UpdateSuspensionsAsync(await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken), cancellationToken);
         await _cleanups.ReconcileAsync(look, state.IsSuspended, cancellationToken);
         await _oldPrimary.ReconcileAsync(look, own, cancellationToken);
         if (own is { Role: NodeRole.Primary, State: NodeState.Running })

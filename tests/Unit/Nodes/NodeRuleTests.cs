@@ -223,7 +223,7 @@ public sealed class NodeRuleTests
     }
 
     [Fact]
-    public void A_seat_whose_key_is_gone_is_taken_again() =>
+    public void A_lease_whose_key_is_gone_is_taken_again() =>
         Assert.Equal(NodeAction.Lead, NodeRule.Decide(Situation(NodeRole.Primary, NodeState.Running, "-", "pg01@2", "-") with { HoldsLease = true, PublishedNode = "pg01" }));
 
     public static TheoryData<NodeRole, NodeState, string, string, string, bool> Everything
@@ -301,6 +301,78 @@ public sealed class NodeRuleTests
         Assert.Equal(NodeAction.None, NodeRule.Decide(situation with { Server = situation.Server with { Data = DataDirectoryState.Other } }));
         Assert.Equal(NodeAction.None, NodeRule.Decide(situation with { Leader = null, LeaderIsPrimary = false }));
     }
+
+    [Theory]
+    // A job with an upstream owns the data directory, whatever the probe shows.
+    [InlineData("pg02", NodeRole.Primary, NodeState.Crashed, "pg02@3", NodeAction.None)]
+    [InlineData("pg02", NodeRole.Primary, NodeState.Starting, "pg02@3", NodeAction.None)]
+    [InlineData("pg02", NodeRole.Standby, NodeState.Stopped, "pg02@3", NodeAction.None)]
+    [InlineData("pg02", NodeRole.Standby, NodeState.NotStreaming, "pg02@3", NodeAction.None)]
+    [InlineData("pg02", NodeRole.Primary, NodeState.Crashed, "-", NodeAction.None)]
+    [InlineData("pg02", NodeRole.Primary, NodeState.Running, "pg02@3", NodeAction.Fence)]
+    // It has lost its purpose.
+    [InlineData("pg02", NodeRole.Primary, NodeState.Crashed, "pg03@4", NodeAction.CancelJob)]
+    [InlineData("pg02", NodeRole.Standby, NodeState.NotStreaming, "-", NodeAction.CancelJob)]
+    // A start is not begun twice, and its server is treated like any other once it has a postmaster.
+    [InlineData(null, NodeRole.Standby, NodeState.Crashed, "pg02@3", NodeAction.None)]
+    [InlineData(null, NodeRole.Primary, NodeState.Crashed, "pg01@2", NodeAction.None)]
+    [InlineData(null, NodeRole.Primary, NodeState.Stopped, "pg01@2", NodeAction.None)]
+    [InlineData(null, NodeRole.Primary, NodeState.Crashed, "pg02@3", NodeAction.None)]
+    [InlineData(null, NodeRole.Primary, NodeState.Starting, "pg02@3", NodeAction.Fence)]
+    [InlineData(null, NodeRole.Primary, NodeState.Starting, "pg01@2", NodeAction.StepAside)]
+    [InlineData(null, NodeRole.Standby, NodeState.NotStreaming, "-", NodeAction.Elect)]
+    internal void While_a_job_runs(string? upstream, NodeRole role, NodeState state, string leader, NodeAction expected)
+    {
+        var situation = Situation(role, state, leader, leader == "-" ? "pg02@3" : leader, "-") with
+        {
+            Job = new NodeJob { Id = "1", Kind = upstream is null ? JobKinds.Start : JobKinds.BaseBackup, Upstream = upstream },
+            HoldsLease = leader == "pg01@2",
+            Unfit = "its recovery takes too long",
+        };
+        var pid = state is NodeState.Stopped or NodeState.Crashed ? 0 : 1;
+        situation = situation with { Server = situation.Server with { PostmasterPid = pid, Data = DataDirectoryState.Cluster } };
+
+        Assert.Equal(expected, NodeRule.Decide(situation));
+        Assert.False(NodeRule.IsDeposed(situation, expected, anotherMayTakeOver: true));
+    }
+
+    [Theory]
+    [InlineData("pg01", "detached", true, LeaderReaction.None)]
+    // The answer to its own transaction was lost.
+    [InlineData("pg01", "detached", false, LeaderReaction.Round)]
+    [InlineData("pg02", "detached", false, LeaderReaction.Follow)]
+    [InlineData("pg02", "streams from pg02", false, LeaderReaction.None)]
+    [InlineData("pg02", "streams from pg03", false, LeaderReaction.Round)]
+    [InlineData("pg02", "deposed", false, LeaderReaction.None)]
+    [InlineData("pg02", "crashed", false, LeaderReaction.Round)]
+    [InlineData("pg02", "primary", true, LeaderReaction.Round)]
+    [InlineData("pg02", "job", false, LeaderReaction.Round)]
+    [InlineData("pg02", "not probed", false, LeaderReaction.Round)]
+    internal void A_new_leader_gets_an_extra_round_only_where_one_is_urgent(string leader, string server, bool holdsLease, LeaderReaction expected)
+    {
+        PostgresStatus? status = server switch
+        {
+            "detached" or "job" => new() { Role = NodeRole.Standby, State = NodeState.NotStreaming, PostmasterPid = 1 },
+            "deposed" or "crashed" => new() { Role = NodeRole.Primary, State = NodeState.Crashed, Deposed = server == "deposed" },
+            "primary" => new() { Role = NodeRole.Primary, State = NodeState.Running, PostmasterPid = 1 },
+            "not probed" => null,
+            _ => new() { Role = NodeRole.Standby, State = NodeState.Running, PostmasterPid = 1, UpstreamAddress = server[^4..] + ":5432" },
+        };
+        var job = server == "job" ? new NodeJob { Id = "1", Kind = JobKinds.Rewind, Upstream = "pg03" } : null;
+
+        Assert.Equal(expected, NodeRule.OnNewLeader("pg01", leader, leader + ":5432", status, holdsLease, job));
+    }
+
+    [Theory]
+    [InlineData(NodeRole.Primary, NodeState.Crashed, 0, false, true)]
+    [InlineData(NodeRole.Primary, NodeState.Starting, 7, false, true)]
+    [InlineData(NodeRole.Primary, NodeState.Starting, 7, true, false)]
+    [InlineData(NodeRole.Primary, NodeState.Starting, 8, false, false)]
+    [InlineData(NodeRole.Primary, NodeState.Stopped, 0, false, false)]
+    [InlineData(NodeRole.Primary, NodeState.Unknown, 7, false, false)]
+    [InlineData(NodeRole.Standby, NodeState.Crashed, 0, false, false)]
+    public void A_primary_has_crashed_when_it_is_gone_or_its_postmaster_recovers(NodeRole role, NodeState state, int pid, bool stops, bool expected) =>
+        Assert.Equal(expected, NodeRule.HasCrashed(new() { Role = role, State = state, PostmasterPid = pid, ShuttingDown = stops }, 7));
 
     // Its server is on timeline 2.
     private static NodeSituation Situation(NodeRole role, NodeState state, string leader, string last, string decision) =>

@@ -85,30 +85,37 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_copy_is_given_up_when_another_node_leads()
+    public async Task A_base_backup_is_cancelled_when_another_node_leads()
     {
         // Its source may have vanished without a word, and nothing else would end it for a long time.
-        var copying = new TaskCompletionSource();
-        Leads("pg02");
-        Is(NodeRole.Standby, NodeState.Stopped);
-        _server.StandbySource.InspectAsync(default!, Token).ReturnsForAnyArgs(new RejoinSituation(
-            new RejoinNode { HasData = false }, new RejoinUpstream("pg02", "1", new TimelineHistory(1, []), new Lsn(9))));
-        _server.StandbySource.CloneAsync(default!, default, default, Token).ReturnsForAnyArgs(async c =>
-        {
-            copying.SetResult();
-            await Task.Delay(Timeout.Infinite, c.ArgAt<CancellationToken>(3));
-            return new RejoinResult(true, null);
-        });
-
-        var rejoin = _agent.Commands.RejoinAsync(
-            new OperationToken("op", "/master/lock", 1), new UpstreamAddress("pg02", "10.0.0.2", 5432), new RejoinOrder(RepairMethod.Clone, RejoinMethod.Clone, null, false), Token);
-        await copying.Task.WaitAsync(TimeSpan.FromSeconds(20), Token);
-        Assert.False(rejoin.IsCompleted);
+        var repair = await BeginBaseBackupAsync();
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(Token);
+        var run = Task.Run(() => _agent.RunAsync(end.Token), Token);
+        var probed = Calls(nameof(IPostgresServer.ProbeAsync));
+        await UntilAsync(() => Calls(nameof(IPostgresServer.ProbeAsync)) > probed + 3);
+        Assert.False(repair.IsCompleted);
+        Assert.Equal(0, Calls(nameof(IServerProcess.StartAsync)));
         Leads("pg03");
 
-        var refused = await Assert.ThrowsAsync<PgClusterException>(() => rejoin.WaitAsync(TimeSpan.FromSeconds(20), Token));
+        var refused = await Assert.ThrowsAsync<PgClusterException>(() => repair.WaitAsync(TimeSpan.FromSeconds(20), Token));
         Assert.Equal(Reason.PlanStale, refused.Reason);
         Assert.Contains("pg03 leads", refused.Message, StringComparison.Ordinal);
+        await end.CancelAsync();
+        await run;
+    }
+
+    [Fact]
+    public async Task A_vote_is_refused_at_once_while_there_is_a_leader_and_otherwise_ends_the_job_first()
+    {
+        var repair = await BeginBaseBackupAsync();
+
+        await Assert.ThrowsAsync<PgClusterException>(() => _agent.Commands.VoteAsync(Token).WaitAsync(TimeSpan.FromSeconds(20), Token));
+        var job = (await _agent.Commands.GetStatusAsync(Token)).Job;
+        Assert.Equal(("base backup", "pg02", 1L, 4L), (job?.Kind, job?.Upstream, job?.BytesDone, job?.BytesTotal));
+
+        _keys.Remove(StoreKeys.Leader, out _);
+        Assert.Null((await _agent.Commands.VoteAsync(Token).WaitAsync(TimeSpan.FromSeconds(20), Token)).Job);
+        Assert.Equal(Reason.PlanStale, (await Assert.ThrowsAsync<PgClusterException>(() => repair)).Reason);
     }
 
     [Fact]
@@ -180,6 +187,28 @@ public sealed class NodeSupervisorTests : IAsyncDisposable
             Assert.True(TimeProvider.System.GetElapsedTime(began) < TimeSpan.FromSeconds(20), "it did not come to it");
             await Task.Delay(5, Token);
         }
+    }
+
+    /// <summary>Starts a repair behind pg02 whose base backup never ends, and returns that command.</summary>
+    private async Task<Task> BeginBaseBackupAsync()
+    {
+        var copying = new TaskCompletionSource();
+        Leads("pg02");
+        Is(NodeRole.Standby, NodeState.Stopped);
+        _server.StandbySource.InspectAsync(default!, Token).ReturnsForAnyArgs(new RejoinSituation(
+            new RejoinNode { HasData = false }, new RejoinUpstream("pg02", "1", new TimelineHistory(1, []), new Lsn(9))));
+        _server.StandbySource.CloneAsync(default!, default, default, Token).ReturnsForAnyArgs(async c =>
+        {
+            c.Arg<Action<CopyProgress>>()(new CopyProgress(1, 4));
+            copying.SetResult();
+            await Task.Delay(Timeout.Infinite, c.ArgAt<CancellationToken>(3));
+            return new RejoinResult(true, null);
+        });
+        var repair = _agent.Commands.RejoinAsync(
+            new OperationToken("op", "/master/lock", 1), new UpstreamAddress("pg02", "10.0.0.2", 5432),
+            new RejoinOrder(RepairMethod.Clone, RejoinMethod.Clone, null, false), Token);
+        await copying.Task.WaitAsync(TimeSpan.FromSeconds(20), Token);
+        return repair;
     }
 
     private int Calls(string method) => _server.CallsOf(method);

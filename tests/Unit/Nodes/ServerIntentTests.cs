@@ -11,6 +11,8 @@ public sealed class ServerIntentTests
     [InlineData("", true, false, null, false, false)]
     [InlineData("round", false, false, null, false, false)]
     [InlineData("stop round", false, true, null, true, true)]
+    [InlineData("take-charge round", false, true, null, true, true)]
+    [InlineData("round take-charge", false, false, null, false, false)]
     [InlineData("round stop started", false, false, null, false, false)]
     [InlineData("round restart", false, true, null, true, true)]
     [InlineData("round restart started", false, false, null, true, false)]
@@ -31,6 +33,7 @@ public sealed class ServerIntentTests
             "round" => i.CompleteRound(i),
             "earlier-round" => i.CompleteRound(i.CompleteRound(i)),
             "stop" => i.Stop(),
+            "take-charge" => i.TakeCharge(),
             "restart" => i.Restart(Postmaster),
             "started" => i.Started(),
             "stop-for-a" => i.StopFor("a", Postmaster),
