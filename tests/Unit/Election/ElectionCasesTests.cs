@@ -14,54 +14,44 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Election;
 
-/// <summary>
-/// The acceptance cases of an election by id. A generation is a node's WAL position; a healthy node is one whose agent answers; an assigned one has more weight; a
-/// node without a copy does not run as a standby. What does not map: PR-20 and PR-21 ask for a return to a preferred node by itself, which this product never does (PR-21 here: it stays); PR-24 is
-/// about jobs of repositories. An unknown cluster of PR-25 is one that is not connected (Cmdlets.Tests.ps1). PR-26's row of a primary is the leader's key, and the demoted one that stays is /last-leader; the time of PR-27 is the lease here, and nothing
-/// else is waited for. PR-36 (whom a write waits for) and PR-37 are in SynchronousCasesTests, PR-39 in HealthWatchTests, PR-43 in ConfigBinderTests.
-/// </summary>
+/// <summary>Who is elected, and when, case by case.</summary>
 public sealed class ElectionCasesTests
 {
-    // Nodes as name=generation, a star for assigned, an exclamation mark for one that does not answer, "none" for no copy. Every commit waited for one of all nodes.
+    // A node is name=WAL position, or name=none for a stopped server. A star gives it more weight; an exclamation mark makes it silent.
+    // Every commit waited for one of all nodes.
     [Theory]
-    [InlineData("PR-13", "g1=1 g2=0", "g1")]
-    [InlineData("PR-14", "g1=1! g2=0", "-")]
-    [InlineData("PR-15", "g1=0! g2=none g3=none", "-")]
-    [InlineData("PR-16", "g1=0 g2=0", "g1")]
-    [InlineData("PR-17", "g1=1 g2=1! g3=0", "-")]
-    [InlineData("PR-17, all agents answer", "g1=1 g2=1 g3=0", "g1")]
-    [InlineData("PR-18", "g1=1! g2=none g3=0", "-")]
-    [InlineData("PR-19", "g1=2* g2=2* g3=2", "g1")]
-    [InlineData("PR-20", "g1=2* g2=2", "g1")]
-    [InlineData("PR-22", "g1=1* g2=2", "g2")]
-    [InlineData("PR-23", "g1=1* g2=0", "g1")]
-    [InlineData("PR-23, then without g1", "g1=1*! g2=0 g3=none", "-")]
-    public void Among_nodes_of_which_one_has_acknowledged_every_commit(string id, string nodes, string winner)
-    {
-        Assert.NotEmpty(id);
+    [InlineData("g1=1 g2=0", "g1")]
+    [InlineData("g1=1! g2=0", "-")]
+    [InlineData("g1=0! g2=none g3=none", "-")]
+    [InlineData("g1=0 g2=0", "g1")]
+    [InlineData("g1=1 g2=1! g3=0", "-")]
+    [InlineData("g1=1 g2=1 g3=0", "g1")]
+    [InlineData("g1=1! g2=none g3=0", "-")]
+    [InlineData("g1=2* g2=2* g3=2", "g1")]
+    [InlineData("g1=2* g2=2", "g1")]
+    [InlineData("g1=1* g2=2", "g2")]
+    [InlineData("g1=1* g2=0", "g1")]
+    [InlineData("g1=1*! g2=0 g3=none", "-")]
+    public void Among_nodes_of_which_one_has_acknowledged_every_commit(string nodes, string winner) =>
         Assert.Equal(winner, Decide(nodes, "*").Winner ?? "-");
-    }
 
     // Nobody waited for anybody: the one with the least to catch up wins, whoever is silent, as long as it is within the limit.
     [Theory]
-    [InlineData("PR-14", "g1=1! g2=0", "g2")]
-    [InlineData("PR-17", "g1=1 g2=1! g3=0", "g1")]
-    [InlineData("PR-17, then without g1", "g1=1! g2=1 g3=0", "g2")]
-    [InlineData("PR-19", "g1=2*! g2=2* g3=2", "g2")]
-    [InlineData("PR-20", "g1=2*! g2=2 g3=none", "g2")]
-    [InlineData("PR-28", "g1=5! g2=5", "g2")]
-    [InlineData("PR-28, both down", "g1=5! g2=5!", "-")]
-    [InlineData("PR-30, the smaller lag", "g1=3 g2=4", "g2")]
-    [InlineData("PR-30, one behind or no copy", "g1=none g2=4", "g2")]
-    [InlineData("PR-30, no data", "g1=0 g2=0", "g1")]
-    public void Among_nodes_that_nobody_waited_for(string id, string nodes, string winner)
-    {
-        Assert.NotEmpty(id);
+    [InlineData("g1=1! g2=0", "g2")]
+    [InlineData("g1=1 g2=1! g3=0", "g1")]
+    [InlineData("g1=1! g2=1 g3=0", "g2")]
+    [InlineData("g1=2*! g2=2* g3=2", "g2")]
+    [InlineData("g1=2*! g2=2 g3=none", "g2")]
+    [InlineData("g1=5! g2=5", "g2")]
+    [InlineData("g1=5! g2=5!", "-")]
+    [InlineData("g1=3 g2=4", "g2")]
+    [InlineData("g1=none g2=4", "g2")]
+    [InlineData("g1=0 g2=0", "g1")]
+    public void Among_nodes_that_nobody_waited_for(string nodes, string winner) =>
         Assert.Equal(winner, Decide(nodes, "").Winner ?? "-");
-    }
 
     [Fact]
-    public void PR_18_and_PR_23_nobody_takes_over_and_the_last_leader_stays_on_record()
+    public void Nobody_takes_over_and_the_last_leader_stays_on_record()
     {
         var verdict = Decide("g1=1! g2=0 g3=0", "*");
 
@@ -71,21 +61,21 @@ public sealed class ElectionCasesTests
     }
 
     [Fact]
-    public void PR_21_and_PR_22_a_node_that_comes_back_does_not_take_the_lead_back() =>
+    public void A_node_that_comes_back_does_not_take_the_lead_back() =>
         Assert.Equal(NodeAction.Follow, NodeRule.Decide(Standby() with { Leader = new LeaderRecord("g2", 2, "t"), LastLeader = Last, LeaderIsPrimary = true, LeaderStreams = true }));
 
     [Fact]
-    public void PR_28_as_long_as_the_lease_lives_nobody_is_elected() =>
+    public void As_long_as_the_lease_lives_nobody_is_elected() =>
         Assert.Equal(NodeAction.None, NodeRule.Decide(Standby() with { Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, LeaderIsPrimary = false }));
 
     [Fact]
-    public void PR_29_whoever_led_before_may_be_elected_again() =>
+    public void Whoever_led_before_may_be_elected_again() =>
         Assert.Equal("g1", Decide("g1=5 g2=4", "", new LastLeader("g1", 1, "t")).Winner);
 
     [Theory]
     [InlineData(10, false)]
     [InlineData(10.1, true)]
-    public void PR_29_a_leader_that_is_not_well_is_replaced_after_ten_seconds_and_not_before(double ledFor, bool makesWay)
+    public void A_leader_that_is_not_well_is_replaced_after_ten_seconds_and_not_before(double ledFor, bool makesWay)
     {
         Assert.Equal(makesWay, StepAsideRule.IsUnreachable(healthy: false, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
         Assert.False(StepAsideRule.IsUnreachable(healthy: null, TimeSpan.FromSeconds(ledFor), new HealthConfig()));
@@ -93,7 +83,7 @@ public sealed class ElectionCasesTests
     }
 
     [Fact]
-    public void PR_31_without_automatic_failover_the_primary_stays_fixed_and_while_it_is_not_healthy_it_is_an_error_to_ask_for_it()
+    public void Without_automatic_failover_the_primary_stays_fixed_and_while_it_is_not_healthy_it_is_an_error_to_ask_for_it()
     {
         Assert.Equal(NodeAction.None, NodeRule.Decide(Standby() with { LastLeader = Last, Mode = FailoverMode.Manual }));
 
@@ -105,7 +95,7 @@ public sealed class ElectionCasesTests
     }
 
     [Fact]
-    public async Task PR_31_a_node_that_never_answers_is_a_row_and_the_other_one_is_the_primary()
+    public async Task A_node_that_never_answers_is_a_row_and_the_other_one_is_the_primary()
     {
         var address = HostPort.TryParse("10.0.0.1:1")!;
         var config = new ClusterConfig
@@ -126,14 +116,14 @@ public sealed class ElectionCasesTests
     }
 
     [Fact]
-    public void PR_25_an_unknown_node_is_not_found()
+    public void An_unknown_node_is_not_found()
     {
         var refusal = Plans.Of(SampleView.Sound(), new FailoverRequest { Target = "g9" }, new FailoverConfig()).Refusal;
         Assert.Equal((Reason.NodeNotFound, "g9"), (refusal!.Reason, refusal.Target));
     }
 
     [Fact]
-    public void PR_26_a_cluster_of_one_node_leads_at_once_and_once_it_has_left_nobody_does()
+    public void A_cluster_of_one_node_leads_at_once_and_once_it_has_left_nobody_does()
     {
         var running = new NodeSituation("p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }) { MayBegin = true };
         Assert.Equal(NodeAction.Lead, NodeRule.Decide(running));
@@ -147,18 +137,18 @@ public sealed class ElectionCasesTests
     }
 
     [Fact]
-    public void PR_27_once_the_lease_has_ended_an_election_waits_for_nothing_else() =>
+    public void Once_the_lease_has_ended_an_election_waits_for_nothing_else() =>
         Assert.Equal(NodeAction.Elect, NodeRule.Decide(Standby() with { LastLeader = Last, OthersHadTheirChance = false }));
 
-    // Praefect wants three good checks before the old primary may lead again; here one is enough, of a majority of the observers. What the three are to prove an election asks for itself: the node answers
-    // at that moment, runs as a standby, and has every commit. To leave it out for two looks more could leave nobody who may lead, for it may be the only one that has them.
+    // One good probe by a majority of the observers is enough: the election itself proves that the node answers and has every commit.
+    // Excluding it for longer could leave no candidate, because it may be the only node with all commits.
     [Theory]
     [InlineData("", false, "p")]
     [InlineData("bad", false, "g1")]
     [InlineData("good bad", false, "g1")]
     [InlineData("bad good", false, "p")]
     [InlineData("bad good", true, "-")]
-    public void PR_32_a_primary_that_is_not_well_is_replaced_and_one_good_look_lets_it_lead_again(string looks, bool silent, string winner)
+    public void A_primary_that_is_not_well_is_replaced_and_one_good_look_lets_it_lead_again(string looks, bool silent, string winner)
     {
         var clinic = new Clinic();
         foreach (var look in looks.Split(' ', StringSplitOptions.RemoveEmptyEntries))
@@ -173,14 +163,14 @@ public sealed class ElectionCasesTests
     }
 
     [Fact]
-    public void PR_32_a_primary_that_crashed_is_recovered_or_handed_over_at_the_first_look() =>
+    public void A_primary_that_crashed_is_recovered_or_handed_over_at_the_first_look() =>
         Assert.Equal(NodeAction.Recover, NodeRule.Decide(new NodeSituation("p", new PostgresStatus { State = NodeState.Crashed, Role = NodeRole.Primary, Timeline = 1 })
         {
             Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsLease = true,
         }));
 
     [Fact]
-    public void PR_36_a_primary_that_is_not_healthy_or_outdated_stops_taking_writes()
+    public void A_primary_that_is_not_healthy_or_outdated_stops_taking_writes()
     {
         var primary = new NodeSituation("p", new PostgresStatus { State = NodeState.Running, Role = NodeRole.Primary, Timeline = 1 }) { Leader = new LeaderRecord("p", 1, "t"), LastLeader = Last, HoldsLease = true, PublishedNode = "p" };
 
@@ -189,9 +179,9 @@ public sealed class ElectionCasesTests
         Assert.Equal(NodeAction.Fence, NodeRule.Decide(primary with { Leader = new LeaderRecord("g1", 2, "t2"), HoldsLease = false }));
     }
 
-    // Unassigned is no_failover. It says who may become the primary, so one that is marked while it leads goes on until it is moved.
+    // no_failover says which node may become the primary. One that is marked while it leads continues until a failover.
     [Fact]
-    public void PR_36_an_unassigned_node_does_not_become_the_primary()
+    public void A_no_failover_node_does_not_become_the_primary()
     {
         var nodes = new[] { Node("g1=5") with { Barred = "is marked no_failover" }, Node("g2=4") };
 
@@ -212,13 +202,13 @@ public sealed class ElectionCasesTests
     private static ElectionNode Node(string text)
     {
         var parts = text.TrimEnd('!').Split('=');
-        var generation = parts[1].TrimEnd('*');
+        var position = parts[1].TrimEnd('*');
         var vote = text.EndsWith('!') ? null : new PostgresStatus
         {
-            State = generation == "none" ? NodeState.Stopped : NodeState.NotStreaming,
+            State = position == "none" ? NodeState.Stopped : NodeState.NotStreaming,
             Role = NodeRole.Standby,
             Timeline = 1,
-            Lsn = generation == "none" ? null : new Lsn(ulong.Parse(generation, CultureInfo.InvariantCulture)),
+            Lsn = position == "none" ? null : new Lsn(ulong.Parse(position, CultureInfo.InvariantCulture)),
         };
         return new ElectionNode(parts[0], "", parts[1].EndsWith('*') ? 1 : 0, vote, "silence");
     }
