@@ -62,6 +62,7 @@
         'Set-PgClusterNode'
         'Show-PgCluster'
         'Start-PgSwitchover'
+        'Stop-PgClusterJob'
         'Stop-PgDaemon'
         'Stop-PgSwitchover'
         'Suspend-PgCluster'

@@ -78,6 +78,9 @@ public sealed record ClusterNode
     /// <summary>Version of its agent; null when unknown.</summary>
     public string? AgentVersion { get; init; }
 
+    /// <summary>The start, rewind or base backup that its agent is running; null when there is none.</summary>
+    public NodeJob? Job { get; init; }
+
     /// <summary>What the state was concluded from, in words.</summary>
     public string Evidence { get; init; } = "";
 }

@@ -128,6 +128,9 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
         return [.. answer.Sessions.Select(s => PeerMessages.FromWire(name, s))];
     }
 
+    public Task CancelJobAsync(string id, string actor, CancellationToken cancellationToken) =>
+        agent.CancelJobAsync(new CancelJobRequest { Id = id, Actor = actor }, cancellationToken: cancellationToken).ResponseAsync;
+
     public async Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken)
     {
         var asked = new AdjustRolesRequest { MaxSteps = request.MaxSteps, PlanOnly = request.PlanOnly, Why = request.Why, Actor = request.Actor };

@@ -3,10 +3,13 @@ using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Agent.Commands;
 
-/// <summary><c>pgcluster node add</c>, <c>remove</c>, <c>set</c> and <c>wait</c>.</summary>
+/// <summary><c>pgcluster node add</c>, <c>remove</c>, <c>set</c>, <c>wait</c> and <c>cancel</c>.</summary>
 internal static class NodeCommand
 {
-    public static Command Create() => new("node", "Changes the cluster's nodes, and waits for them.") { CreateAdd(), CreateRemove(), NodeSetCommand.Create(), NodeWaitCommand.Create() };
+    public static Command Create() => new("node", "Changes the cluster's nodes, waits for them, and cancels their jobs.")
+    {
+        CreateAdd(), CreateRemove(), NodeSetCommand.Create(), NodeWaitCommand.Create(), NodeCancelCommand.Create(),
+    };
 
     private static Command CreateAdd()
     {

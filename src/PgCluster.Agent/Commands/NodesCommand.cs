@@ -36,7 +36,8 @@ internal static class NodesCommand
         nodes.Select(n => (string[])
         [
             n.Name, n.Role.ToString(), n.SyncState.ToString(),
-            n.State + (n.Suspended is null ? "" : ", suspended") + (n.PendingRestart ? ", restart pending" : ""), n.Timeline.ToString(CultureInfo.InvariantCulture),
+            n.State + (n.Suspended is null ? "" : ", suspended") + (n.PendingRestart ? ", restart pending" : "") + (n.Job is null ? "" : $", {n.Job}"),
+            n.Timeline.ToString(CultureInfo.InvariantCulture),
             n.LagBytes?.ToString(CultureInfo.InvariantCulture) ?? "", string.Create(CultureInfo.InvariantCulture, $"{n.Host}:{n.Port}"),
         ]));
 }

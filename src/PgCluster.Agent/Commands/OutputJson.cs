@@ -22,6 +22,7 @@ namespace PgCluster.Agent.Commands;
 [JsonSerializable(typeof(ConnectionAdvice))]
 [JsonSerializable(typeof(ElectionOutlook))]
 [JsonSerializable(typeof(MoveOutput))]
+[JsonSerializable(typeof(NodeJob))]
 [JsonSerializable(typeof(NodeSuspension))]
 [JsonSerializable(typeof(OperationPlan))]
 [JsonSerializable(typeof(OperationReport))]

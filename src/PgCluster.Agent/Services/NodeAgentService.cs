@@ -143,6 +143,12 @@ internal sealed class NodeAgentService(AgentCommands node, ClusterManager manage
         return new();
     }
 
+    public override async Task<CancelJobResponse> CancelJob(CancelJobRequest request, ServerCallContext context)
+    {
+        await Controlling().CancelJobAsync(request.Id, request.Actor, context.CancellationToken);
+        return new();
+    }
+
     public override async Task<GetSessionsResponse> GetSessions(GetSessionsRequest request, ServerCallContext context) => new()
     {
         Sessions = { (await node.GetSessionsAsync(context.CancellationToken)).Select(PeerMessages.ToWire) },

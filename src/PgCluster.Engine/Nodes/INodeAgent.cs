@@ -119,6 +119,12 @@ internal interface INodeAgent : ICommonNodeAgent
     /// <exception cref="PgClusterException"><see cref="Reason.PlanStale"/> when it does not run: nothing was done; <see cref="Reason.PostgresUnavailable"/> when it did not come back.</exception>
     Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken);
 
+    /// <summary>Cancels the node's job for an operator, and returns when it has ended. The lock need not be held.</summary>
+    /// <exception cref="PgClusterException">
+    /// <see cref="Reason.PlanStale"/>: no job of that id runs. <see cref="Reason.StepTimeout"/>: it is cancelled, but has not ended yet.
+    /// </exception>
+    Task CancelJobAsync(string id, string actor, CancellationToken cancellationToken);
+
     /// <summary>One round of the leader's role loop, at once; returns what was changed, or with <see cref="RoleAdjustmentRequest.PlanOnly"/> what would be.</summary>
     /// <exception cref="PgClusterException">
     /// <see cref="Reason.PlanStale"/> when the node does not lead; <see cref="Reason.InvalidConfiguration"/> when the roles are the operator's (synchronous.mode manual): nothing was done.

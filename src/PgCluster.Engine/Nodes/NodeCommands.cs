@@ -279,6 +279,9 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
         return isPrimary ? _leader.ComeBack() : _start.AsStandby(CancellationToken.None);
     }
 
+    public Task CancelJobAsync(string id, string actor, CancellationToken cancellationToken) =>
+        _node.Jobs.CancelForOperatorAsync(id, actor, cancellationToken);
+
     public Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken) =>
         _roles.AdjustAsync(request, cancellationToken);
 

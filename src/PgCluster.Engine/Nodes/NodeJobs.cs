@@ -54,6 +54,25 @@ internal sealed class NodeJobs(NodeContext node)
         return job.Ended;
     }
 
+    /// <summary>See <see cref="INodeAgent.CancelJobAsync"/>.</summary>
+    public async Task CancelForOperatorAsync(string id, string actor, CancellationToken cancellationToken)
+    {
+        var name = node.Self.Name;
+        if (_current is not { } job || job.Info.Id != id)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"job {id} does not run on {name}. It may have ended") { Target = name };
+        }
+
+        try
+        {
+            await CancelAsync(job, new($"{actor} asked for it", ByOperator: true)).WaitAsync(CommandPatience, node.Time, cancellationToken);
+        }
+        catch (TimeoutException)
+        {
+            throw new PgClusterException(Reason.StepTimeout, $"job {id} of {name} is cancelled, but is still cleaning up") { Target = name };
+        }
+    }
+
     /// <summary>Enters the gate for a command that changes the server, when no job is in its way. The gate stays free meanwhile.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: a job is still running.</exception>
     public async Task<IDisposable> EnterIdleAsync(CancellationToken cancellationToken)
@@ -85,7 +104,7 @@ internal sealed class NodeJobs(NodeContext node)
     }
 
     private PgClusterException Busy(RunningJob job) =>
-        new(Reason.LockHeld, $"{node.Self.Name} is busy with a {job.Info}. Wait until the job has ended, or cancel it")
+        new(Reason.LockHeld, $"{node.Self.Name} is busy with a {job.Info}. Wait until the job has ended, or cancel it with Stop-PgClusterJob")
         {
             Target = node.Self.Name,
         };

@@ -170,6 +170,7 @@ internal sealed class ClusterObserver(ClusterScope cluster)
                     SystemIdentifier = server?.SystemIdentifier,
                     Agent = a.Node.Agent.ToString(),
                     AgentVersion = a.Report?.AgentVersion,
+                    Job = a.Report?.Job,
                     Evidence = a.Report?.Manager is { } manager
                         ? $"{server?.Evidence}; {manager.Describe(a.Node.Name)}"
                         : server?.Evidence ?? a.Error,

@@ -105,6 +105,8 @@ internal sealed class FaultyPeers(IClusterPeers inner, string call, bool carried
 
         public Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) => inner.GetSessionsAsync(cancellationToken);
 
+        public Task CancelJobAsync(string id, string actor, CancellationToken cancellationToken) => inner.CancelJobAsync(id, actor, cancellationToken);
+
         public Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken) => inner.AdjustRolesAsync(request, cancellationToken);
     }
 
