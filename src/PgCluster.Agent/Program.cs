@@ -70,7 +70,7 @@ try
 }
 catch (PgClusterException e)
 {
-    Console.Error.WriteLine($"pgcluster: {e.Reason}: {e.Message}");
+    Console.Error.WriteLine($"pgcluster: {e.Reason}: {e.Message}{OperationOutput.Hint(e.Message, e.Remedy)}");
     return ExitCodes.Of(e.Reason);
 }
 catch (OperationCanceledException)

@@ -134,7 +134,7 @@ internal sealed class MaintenanceRound(ClusterConnection cluster, IEnumerable<st
             if (!isOut)
             {
                 var reason = drained.Outcome == OperationOutcome.NeedsOperator ? Reason.NeedsOperator : drained.ErrorReason ?? Reason.RolledBack;
-                throw new PgClusterException(reason, $"it was not drained: {drained.Error}") { Report = drained };
+                throw new PgClusterException(reason, $"it was not drained: {drained.Error}") { Report = drained, Remedy = drained.Remedy };
             }
 
             Progress($"{name}: running the script block");

@@ -149,9 +149,6 @@ internal sealed class SwitchoverClient : IAsyncDisposable
         return move;
     }
 
-    /// <summary>True when the plan holds clients back by the poolers of a cluster.</summary>
-    public static bool NeedsCluster(OperationPlan plan) => plan.Steps.Any(s => s.Name == "route");
-
     /// <summary>Where the switchover stands.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.SwitchoverNotReady"/>: none was prepared in the source.</exception>
     public async Task<SwitchoverStatus> GetStatusAsync(CancellationToken cancellationToken)

@@ -3,15 +3,19 @@ using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Store;
 
 namespace PgCluster.Engine;
 
-/// <summary>The JSON of what stands in the store: names in snake case, enums by name, unknown properties ignored.</summary>
+/// <summary>
+/// The JSON of what is stored in etcd or sent to a peer: names in snake case, enums by name. Unknown properties are ignored, and
+/// <see cref="UnknownValues"/> says how an unknown enum value reads.
+/// </summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower,
     UseStringEnumConverter = true,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
-    Converters = [typeof(LsnJsonConverter)])]
+    Converters = [typeof(LsnJsonConverter), typeof(UnknownValues)])]
 [JsonSerializable(typeof(NodeReport))]
 [JsonSerializable(typeof(NodeInspection))]
 [JsonSerializable(typeof(ClusterEvent))]
@@ -54,4 +58,15 @@ internal sealed partial class EngineJson : JsonSerializerContext
             return null;
         }
     }
+
+    /// <summary>Reads a record that decides about leadership; null only when its key is absent.</summary>
+    /// <exception cref="PgClusterException"><see cref="PgCluster.Reason.NotSupportedHere"/>: the key exists and cannot be parsed.</exception>
+    internal static T? ReadOrRefuse<T>(StoreEntry? entry, JsonTypeInfo<T> type)
+        where T : class => entry is null ? null : Read(entry.Value, type) ?? throw new PgClusterException(
+        PgCluster.Reason.NotSupportedHere,
+        $"the etcd key {entry.Key} cannot be read by this version: a newer version wrote it, or it was edited by hand")
+    {
+        Target = entry.Key,
+        Remedy = "Upgrade PgCluster on this host, or restore the key's previous value.",
+    };
 }

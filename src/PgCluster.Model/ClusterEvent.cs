@@ -21,6 +21,9 @@ public sealed record ClusterEvent
     /// <summary>The <see cref="OperationReport.Kind"/> of an operation that ended; null for everything else.</summary>
     public string? OperationKind { get; init; }
 
+    /// <summary>The nodes that it is about. The history stores them as one text; an upgrade names daemons there, not nodes.</summary>
+    internal string[] Nodes => Node is null || OperationKind == OperationKinds.Upgrade ? [] : Node.Split(',', StringSplitOptions.TrimEntries);
+
     /// <summary>The primary before an operation or an unplanned failover; null when there was none, and for other events.</summary>
     public string? OldPrimary { get; init; }
 

@@ -29,7 +29,7 @@ public static class OperationFacts
         public bool HasNothingToDo => plan.Steps.Count == 0 && plan.Refusal is null;
 
         /// <summary>True when it moves an application to another database, or back.</summary>
-        public bool IsDatabaseMove => plan.Kind.StartsWith("switchover", StringComparison.Ordinal);
+        public bool IsDatabaseMove => OperationKinds.IsDatabaseMove(plan.Kind);
 
         /// <summary>The checks that failed, as an error; null when the plan may run.</summary>
         public PgClusterException? Refusal

@@ -42,6 +42,12 @@ public sealed record OperationPlan
     /// <summary>The nodes as the plan of a failover found them.</summary>
     internal IReadOnlyList<ClusterNode>? Nodes { get; init; }
 
+    /// <summary>The servers that a restart restarts, in order.</summary>
+    internal IReadOnlyList<string> Targets { get; init; } = [];
+
+    /// <summary>True for a database move that pauses the poolers of a cluster.</summary>
+    internal bool NeedsCluster { get; init; }
+
     /// <summary>What an external cluster manager says that it would do; null when none was asked.</summary>
     internal string? Forecast { get; init; }
 }

@@ -63,6 +63,9 @@ public sealed record OperationReport
     /// <summary>Reason of <see cref="Error"/>; null when nothing went wrong.</summary>
     public Reason? ErrorReason { get; init; }
 
+    /// <summary>What to do about the error; null when the default for the reason applies. The history does not store it.</summary>
+    internal string? Remedy { get; init; }
+
     /// <summary>Known only to the process that ran it: the history does not keep it.</summary>
     internal OperationPlan? Plan { get; init; }
 }

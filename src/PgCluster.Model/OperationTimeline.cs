@@ -6,7 +6,7 @@ namespace PgCluster;
 /// <param name="report">The operation.</param>
 public sealed class OperationTimeline(OperationReport report)
 {
-    internal bool IsDatabaseMove => report.Kind.StartsWith("switchover", StringComparison.Ordinal);
+    internal bool IsDatabaseMove => OperationKinds.IsDatabaseMove(report.Kind);
 
     /// <summary>False where the steps are a list of findings that all begin at 0, such as the candidates of an election.</summary>
     internal bool IsSequence => report.Steps.Any(s => s.StartedSeconds > 0);
@@ -14,11 +14,11 @@ public sealed class OperationTimeline(OperationReport report)
     internal double Seconds => report.Steps.Select(End).Append(report.DurationSeconds).Max();
 
     /// <summary>Null also for a handover: its clients waited somewhere inside one step.</summary>
-    internal (double From, double To)? Pause => report.PausedSeconds is { } seconds && (IsDatabaseMove ? Find("stop", "fence") : Find("pause")) is { } first
+    internal (double From, double To)? Pause => report.PausedSeconds is { } seconds && (IsDatabaseMove ? Find(StepNames.Stop, StepNames.Fence) : Find(StepNames.Pause)) is { } first
         ? (first.StartedSeconds, first.StartedSeconds + seconds)
         : null;
 
-    internal StepReport? PointOfNoReturn => report.Outcome == OperationOutcome.RolledBack ? null : Find("promote", "flip");
+    internal StepReport? PointOfNoReturn => report.Outcome == OperationOutcome.RolledBack ? null : Find(StepNames.Promote, StepNames.Flip);
 
     /// <summary>A line with a bar for each step, shaded where clients waited; empty when there are not several steps in a row.</summary>
     /// <param name="width">Columns of the terminal.</param>

@@ -21,4 +21,13 @@ public sealed class PgClusterException : Exception
 
     /// <summary>The report of the operation that failed; null when none had started.</summary>
     public OperationReport? Report { get; init; }
+
+    /// <summary>
+    /// True when a step that is the point of no return failed without passing it, so the earlier steps can be undone. No reason implies
+    /// this: only the step knows it.
+    /// </summary>
+    internal bool IsUndoSafe { get; init; }
+
+    /// <summary>The same error with <see cref="IsUndoSafe"/>.</summary>
+    internal PgClusterException AsUndoSafe() => new(Reason, Message, this) { Target = Target, Remedy = Remedy, IsUndoSafe = true };
 }

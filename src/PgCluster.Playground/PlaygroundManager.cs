@@ -36,7 +36,7 @@ internal sealed class PlaygroundManager
     {
         if (!OperatingSystem.IsLinux())
         {
-            throw new PgClusterException(Reason.NotSupportedHere, "A playground runs on Linux only.");
+            throw new PgClusterException(Reason.NotSupportedHere, "A playground runs on Linux only.") { Remedy = "Run it on Linux." };
         }
 
         _time = time;

@@ -1,21 +1,37 @@
+using System.Text;
 using Grpc.Core;
 
 namespace PgCluster.Adapters.Grpc;
 
-/// <summary>How a <see cref="Reason"/> travels: by name, in one trailer.</summary>
+/// <summary>How a <see cref="Reason"/> travels: by name, in one trailer. The remedy has another.</summary>
 internal static class GrpcReason
 {
     /// <summary>The trailer that carries the name.</summary>
     internal const string TrailerName = "pgcluster-reason";
+
+    // Binary, because a text trailer must be ASCII.
+    private const string RemedyTrailer = "pgcluster-remedy-bin";
 
     /// <summary>The reason that a peer named in a call's trailers; null when it named none, or one of a newer version.</summary>
     internal static Reason? Find(RpcException failure) =>
         // A number parses as any enum; only a name that this version defines counts.
         failure.Trailers.GetValue(TrailerName) is { } name && Enum.TryParse(name, out Reason reason) && reason.ToString() == name ? reason : null;
 
+    /// <summary>The remedy that a peer sent; null when it sent none.</summary>
+    internal static string? FindRemedy(RpcException failure) =>
+        failure.Trailers.GetValueBytes(RemedyTrailer) is { } remedy ? Encoding.UTF8.GetString(remedy) : null;
+
     /// <summary>The error that tells a client of this one.</summary>
-    internal static RpcException ToStatus(PgClusterException failure) =>
-        new(new Status(ToStatusCode(failure.Reason), failure.Message), new Metadata { { TrailerName, failure.Reason.ToString() } });
+    internal static RpcException ToStatus(PgClusterException failure)
+    {
+        var trailers = new Metadata { { TrailerName, failure.Reason.ToString() } };
+        if (!string.IsNullOrEmpty(failure.Remedy))
+        {
+            trailers.Add(RemedyTrailer, Encoding.UTF8.GetBytes(failure.Remedy));
+        }
+
+        return new(new Status(ToStatusCode(failure.Reason), failure.Message), trailers);
+    }
 
     /// <summary>The status that says to any gRPC client what the reason says to ours.</summary>
     private static StatusCode ToStatusCode(Reason reason) => reason switch

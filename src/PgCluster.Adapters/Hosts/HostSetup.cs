@@ -22,7 +22,7 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
 
     public async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken)
     {
-        var judged = new OperationPlan { Kind = "host-setup", Cluster = host.Config.Name, Node = host.Node.Name, Checks = [.. Check()] };
+        var judged = new OperationPlan { Kind = OperationKinds.HostSetup, Cluster = host.Config.Name, Node = host.Node.Name, Checks = [.. Check()] };
         if (judged.Refusal is null)
         {
             await FindChangesAsync(OsAccount.Find("postgres")!, cancellationToken);
@@ -38,7 +38,9 @@ internal sealed class HostSetup(HostRoles host, string actor, TimeProvider time)
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
         var report = await base.RunStepsAsync(observer, cancellationToken);
-        return report with { Outcome = OutcomeAfter(report, _ => true) };
+
+        // No step has an undo.
+        return report.Outcome == OperationOutcome.RolledBack ? report with { Outcome = OperationOutcome.NeedsOperator } : report;
     }
 
     // The host may have no etcd to record it in yet.

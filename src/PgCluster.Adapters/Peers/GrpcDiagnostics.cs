@@ -36,7 +36,10 @@ internal sealed class GrpcDiagnostics(string who, Diagnostics.DiagnosticsClient 
         }
         catch (PgClusterException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
         {
-            throw new PgClusterException(Reason.NotSupportedHere, $"{who} is too old for this; install this version there, then Update-PgDaemon", e);
+            throw new PgClusterException(Reason.NotSupportedHere, $"{who} is too old for this; install this version there, then Update-PgDaemon", e)
+            {
+                Remedy = "Install this version there, then run Update-PgDaemon.",
+            };
         }
     }
 }

@@ -34,7 +34,7 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
         var request = new RestartPoolerRequest { Pooler = pooler, MayDrop = mayDrop, PlanOnly = planOnly };
         var answer = await keeper.RestartPoolerAsync(request, cancellationToken: cancellationToken);
         return PoolerRestartJson.FromJson(answer.RestartJson)
-            ?? throw new PgClusterException(Reason.PoolerUnreachable, $"the keeper of {pooler} answers in a form this version does not read") { Target = pooler };
+            ?? throw PeerFailures.Unreadable(Reason.PoolerUnreachable, "keeper", pooler);
     }
 
     /// <summary>Asks ours, and pgsql-cluster-manager's where it is that.</summary>
@@ -67,7 +67,7 @@ internal sealed class GrpcPoolerAgent(string pooler, PoolerKeeper.PoolerKeeperCl
     {
         var answer = await keeper.GetPoolerAsync(new GetPoolerRequest { Pooler = pooler }, cancellationToken: cancellationToken);
         return PoolerRegistration.FromJson(answer.PoolerJson)
-            ?? throw new PgClusterException(Reason.PoolerUnreachable, $"the keeper of {pooler} answers in a form this version does not read") { Target = pooler };
+            ?? throw PeerFailures.Unreadable(Reason.PoolerUnreachable, "keeper", pooler);
     }
 
     private async Task<PgCluster.PauseLease> PauseOursAsync(string leaseId, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken)

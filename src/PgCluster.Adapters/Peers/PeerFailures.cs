@@ -11,6 +11,14 @@ namespace PgCluster.Adapters.Peers;
 /// <param name="answered">Is told how each call went, null for well, and may have a better reason.</param>
 internal sealed class PeerFailures(string who, string address, Reason unreachable, Func<RpcException?, CancellationToken, Task> answered) : Interceptor
 {
+    /// <summary>The error for an answer that cannot be parsed.</summary>
+    public static PgClusterException Unreadable(Reason reason, string peer, string target) =>
+        new(reason, $"the {peer} of {target} answers in a form this version does not read")
+        {
+            Target = target,
+            Remedy = $"Upgrade PgCluster here to the version of that {peer}.",
+        };
+
     public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(
         TRequest request, ClientInterceptorContext<TRequest, TResponse> context, AsyncUnaryCallContinuation<TRequest, TResponse> continuation)
     {
@@ -49,7 +57,7 @@ internal sealed class PeerFailures(string who, string address, Reason unreachabl
         }
 
         return GrpcReason.Find(failure) is { } reason
-            ? new PgClusterException(reason, failure.Status.Detail, failure)
+            ? new PgClusterException(reason, failure.Status.Detail, failure) { Remedy = GrpcReason.FindRemedy(failure) }
             : new PgClusterException(
                 failure.StatusCode == StatusCode.Unauthenticated ? Reason.AccessDenied : unreachable, $"{who} at {address} does not answer {method}: {failure.Describe()}", failure);
     }

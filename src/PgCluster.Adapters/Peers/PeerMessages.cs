@@ -122,7 +122,7 @@ internal static class PeerMessages
     /// <exception cref="PgClusterException"><see cref="Reason.AgentUnreachable"/>: it is in a form this version does not read.</exception>
     public static RejoinInspection FromWire(string node, Wire.InspectRejoinResponse answer) => new(
         RejoinSituation.FromJson(answer.SituationJson)
-            ?? throw new PgClusterException(Reason.AgentUnreachable, $"the agent of {node} answers in a form this version does not read") { Target = node },
+            ?? throw PeerFailures.Unreadable(Reason.AgentUnreachable, "agent", node),
         answer.HasCopyBytes ? answer.CopyBytes : null);
 
     /// <summary>To the wire.</summary>

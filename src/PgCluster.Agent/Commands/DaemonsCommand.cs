@@ -52,7 +52,7 @@ internal static class DaemonsCommand
             };
             return await new OperationCommand(parsed, await cluster.PrepareAsync(request, cancellationToken))
             {
-                Summary = report => $"{report.Outcome}: replaced {report.DoneOn("follow")}; {report.DurationSeconds:0.000} s in all.",
+                Summary = report => $"{report.Outcome}: replaced {report.DoneOn(StepNames.Follow)}; {report.DurationSeconds:0.000} s in all.",
             }.RunAsync(cancellationToken);
         });
         return command;

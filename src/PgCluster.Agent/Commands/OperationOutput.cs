@@ -59,9 +59,13 @@ internal static class OperationOutput
     {
         if (report.Error is not null)
         {
-            Console.Out.WriteLine($"{report.ErrorReason}: {report.Error}");
+            Console.Out.WriteLine($"{report.ErrorReason}: {report.Error}{Hint(report.Error, report.Remedy)}");
         }
     }
+
+    /// <summary>A line with the remedy; empty when there is none, or the message has it already.</summary>
+    public static string Hint(string message, string? remedy) =>
+        string.IsNullOrEmpty(remedy) || message.Contains(remedy, StringComparison.Ordinal) ? "" : $"\nhint: {VisibleText.Of(remedy)}";
 
     private static string Milliseconds(double seconds) => string.Create(CultureInfo.InvariantCulture, $"{seconds * 1000:0.0} ms");
 }

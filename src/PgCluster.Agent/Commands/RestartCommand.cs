@@ -24,7 +24,7 @@ internal static class RestartCommand
             {
                 MayBeEmpty = true,
                 Summary = report =>
-                    $"{report.Outcome}: restarted {report.DoneOn("restart")}; {report.DurationSeconds:0.000} s in all, clients were paused for {report.PausedSeconds ?? 0:0.000} s.",
+                    $"{report.Outcome}: restarted {report.DoneOn(StepNames.Restart)}; {report.DurationSeconds:0.000} s in all, clients were paused for {report.PausedSeconds ?? 0:0.000} s.",
             }.RunAsync(cancellationToken);
         });
         return command;

@@ -135,7 +135,7 @@ internal static class SwitchoverCommand
             ClusterConnection? cluster = null;
             var request = new MoveRequest(parsed.GetValue(rollback), parsed.GetValue(OperationCommand.Why)!, Caller.Name) { Cluster = () => cluster };
             var move = await switchover.PrepareAsync(request, cancellationToken);
-            var needsCluster = SwitchoverClient.NeedsCluster(move.Plan) && !parsed.GetValue(OperationCommand.DryRun);
+            var needsCluster = move.Plan.NeedsCluster && !parsed.GetValue(OperationCommand.DryRun);
             await using var opened = cluster = needsCluster ? ConfigurationOptions.Open(parsed) : null;
             return await new OperationCommand(parsed, move)
             {

@@ -41,7 +41,7 @@ internal sealed class ClusterSetup(ClusterSetupRequest request, TimeProvider tim
             .. request.Adopt ? (string[])[] : [ClusterBlueprint.DataDirectoryOf(request.Name)],
         ];
         _hosts = await Task.WhenAll(request.Nodes.Select(SshTarget.Parse).ToList().Select(target => SurveyAsync(target, paths, cancellationToken)));
-        var kind = request.Adopt ? "adopt-hosts" : "create-hosts";
+        var kind = request.Adopt ? OperationKinds.AdoptHosts : OperationKinds.CreateHosts;
         return MakePlan(new OperationPlan { Kind = kind, Cluster = request.Name, Checks = [.. Check()] }, AddSteps);
     }
 

@@ -33,7 +33,7 @@ internal sealed class NodeInstallation(ClusterConnection cluster, AddNodeRequest
         }
 
         var checks = await CheckAsync(SshTarget.Parse($"{request.Name}={request.Host}"), cancellationToken);
-        return MakePlan(new OperationPlan { Kind = "add-host", Cluster = cluster.Name, Node = request.Name, Checks = checks }, AddSteps);
+        return MakePlan(new OperationPlan { Kind = OperationKinds.AddHost, Cluster = cluster.Name, Node = request.Name, Checks = checks }, AddSteps);
     }
 
     private async Task<List<PreflightCheck>> CheckAsync(SshTarget target, CancellationToken cancellationToken)

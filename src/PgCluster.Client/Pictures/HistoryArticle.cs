@@ -12,7 +12,7 @@ internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, Dat
     private readonly List<OperationReport> _within = [.. history.Where(r => r.StartedAt >= from && r.StartedAt < to).OrderByDescending(r => r.StartedAt)];
 
     /// <summary>A handover repeats the pause of its failover, which has an entry of its own.</summary>
-    private IEnumerable<OperationReport> Pauses => _within.Where(r => r.PausedSeconds is not null && r.Steps.All(s => s.Name != "failover"));
+    private IEnumerable<OperationReport> Pauses => _within.Where(r => r.PausedSeconds is not null && r.Steps.All(s => s.Name != StepNames.Failover));
 
     public Html Draw(string title, bool isCut) => Of($"""
         <h1>{title}</h1>
@@ -29,7 +29,7 @@ internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, Dat
         {If(_within.Count > 0, $"<h2>Operations</h2><div class='wide'><table><thead><tr><th>Started<th>Kind<th>Outcome<th>Of<th>Took<th>Why<tbody>{_within.Select(Row)}</table></div>")}
         """);
 
-    private static bool MovesPrimary(OperationReport report) => report is { Kind: "failover" or "takeover", NewPrimary: not null } && report.NewPrimary != report.OldPrimary;
+    private static bool MovesPrimary(OperationReport report) => report is { Kind: OperationKinds.Failover or OperationKinds.Takeover, NewPrimary: not null } && report.NewPrimary != report.OldPrimary;
 
     private static string Day(DateTimeOffset time) => Invariant($"{time.UtcDateTime:MMM d HH:mm:ss}");
 

@@ -9,7 +9,7 @@ internal static class RoleLanes
     public static List<(string Name, List<RoleSince> Roles)> Of(OperationReport report)
     {
         var isMove = new OperationTimeline(report).IsDatabaseMove;
-        if (!isMove && report.Kind is not ("failover" or "takeover"))
+        if (!isMove && report.Kind is not (OperationKinds.Failover or OperationKinds.Takeover))
         {
             return [];
         }
@@ -19,20 +19,20 @@ internal static class RoleLanes
         {
             switch (step.Name, step.Phase, isMove)
             {
-                case ("stop", StepPhase.Run, false) or ("fence", StepPhase.Run, true):
+                case (StepNames.Stop, StepPhase.Run, false) or (StepNames.Fence, StepPhase.Run, true):
                     Change(old, "down");
                     break;
-                case ("stop", StepPhase.Undo, false) or ("fence", StepPhase.Undo, true):
+                case (StepNames.Stop, StepPhase.Undo, false) or (StepNames.Fence, StepPhase.Undo, true):
                     Change(old, "primary");
                     break;
-                case ("move", StepPhase.Run, false):
+                case (StepNames.Move, StepPhase.Run, false):
                     // Pacemaker does not say when it stops the primary.
                     old.Add(new(step.StartedSeconds, "unknown"));
                     break;
-                case ("promote" or "flip", StepPhase.Run, _):
+                case (StepNames.Promote or StepNames.Flip, StepPhase.Run, _):
                     Change(next, "primary");
                     break;
-                case ("follow" or "back", StepPhase.Run, _) when !report.Forced:
+                case (StepNames.Follow or StepNames.Back, StepPhase.Run, _) when !report.Forced:
                     Change(old, "standby");
                     break;
             }

@@ -98,7 +98,7 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
         {
             // Whatever failed first: that a person has to look outweighs it.
             var reason = report.Outcome == OperationOutcome.NeedsOperator && !IsResumable ? Reason.NeedsOperator : report.ErrorReason ?? Reason.RolledBack;
-            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(reason, Summary(report)) { Report = report }));
+            await pipeline.WriteErrorAsync(ErrorTable.ToRecord(new PgClusterException(reason, Summary(report)) { Report = report, Remedy = report.Remedy }));
         }
     }
 }

@@ -67,15 +67,15 @@ public sealed class RestartPgClusterNodeCommand : ClusterCmdlet
 
         await new OperationPrompt(pipeline, operation, $"Restart of {plan.Node} in {plan.Cluster}")
         {
-            Change = $"Restart PostgreSQL of {plan.Node?.Replace(",", ", then ", StringComparison.Ordinal)} in cluster '{plan.Cluster}': {plan.Steps.Count} steps",
-            IsDisruptive = plan.Node?.Split(',').Contains(plan.From) == true,
+            Change = $"Restart PostgreSQL of {string.Join(", then ", plan.Targets)} in cluster '{plan.Cluster}': {plan.Steps.Count} steps",
+            IsDisruptive = plan.Targets.Contains(plan.From),
             Summary = Summary,
         }.RunAsync(cancellationToken);
     }
 
     private static string Summary(OperationReport report)
     {
-        var done = report.DoneOn("restart");
+        var done = report.DoneOn(StepNames.Restart);
         return report.Outcome switch
         {
             OperationOutcome.Succeeded => $"{done} of '{report.Cluster}' were restarted.",

@@ -62,7 +62,7 @@ public sealed class StartPgSwitchoverCommand : SwitchoverCmdlet
             return;
         }
 
-        cluster = SwitchoverClient.NeedsCluster(move.Plan) ? FindCluster() : null;
+        cluster = move.Plan.NeedsCluster ? FindCluster() : null;
         if (Wait)
         {
             await prompt.CarryOutAsync(cancellationToken);

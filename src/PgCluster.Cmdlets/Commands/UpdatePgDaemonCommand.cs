@@ -71,7 +71,7 @@ public sealed class UpdatePgDaemonCommand : DaemonCmdlet
 
     private static string Summary(OperationReport report)
     {
-        var done = report.DoneOn("follow");
+        var done = report.DoneOn(StepNames.Follow);
         return report.Outcome switch
         {
             OperationOutcome.Succeeded => $"Replaced in '{report.Cluster}': {done}.",

@@ -39,12 +39,6 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
         return report;
     }
 
-    /// <summary>For steps without an undo: a run that failed after one of them was not rolled back.</summary>
-    protected static OperationOutcome OutcomeAfter(OperationReport report, Func<StepReport, bool> staysDone) =>
-        report.Outcome == OperationOutcome.RolledBack && report.Steps.Any(s => s.Phase == StepPhase.Run && staysDone(s))
-            ? OperationOutcome.NeedsOperator
-            : report.Outcome;
-
     /// <summary>Makes the plan: what the checks found and, unless one of them failed, the steps that are added.</summary>
     protected OperationPlan MakePlan(OperationPlan judged, Action addSteps)
     {
@@ -64,12 +58,13 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
     /// </summary>
     protected void Step(
         string name, string text, IReadOnlyCollection<string>? nodes, TimeSpan budget, StepAction run,
-        (string Text, StepAction? Run) undo = default, StepAction? atEnd = null, bool pointOfNoReturn = false, bool triesAgain = false)
+        (string Text, StepAction? Run) undo = default, StepAction? atEnd = null, bool pointOfNoReturn = false, bool triesAgain = false,
+        bool lasting = false)
     {
         if (nodes is not { Count: 0 })
         {
             var shown = new PlanStep(_steps.Count + 1, name, text, string.Join(",", nodes ?? []), budget.TotalSeconds, undo.Text ?? "", pointOfNoReturn);
-            _steps.Add(new OperationStep(shown, run) { UndoAsync = undo.Run, FinallyAsync = atEnd, TriesAgain = triesAgain });
+            _steps.Add(new OperationStep(shown, run) { UndoAsync = undo.Run, FinallyAsync = atEnd, TriesAgain = triesAgain, IsLasting = lasting });
         }
     }
 
@@ -77,8 +72,9 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
     protected virtual async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
         var result = await new OperationRunner(time, undoBudget, observer).RunAsync(_steps, cancellationToken).ConfigureAwait(false);
-        var paused = result.Steps.FirstOrDefault(s => s is { Name: "pause", Phase: StepPhase.Run });
-        var resumed = result.Steps.FirstOrDefault(s => s is { Name: "resume" } or { Name: "pause", Phase: StepPhase.Undo });
+        var paused = result.Steps.FirstOrDefault(s => s is { Name: StepNames.Pause, Phase: StepPhase.Run });
+        var resumed = result.Steps.FirstOrDefault(
+            s => s is { Name: StepNames.Resume } or { Name: StepNames.Pause, Phase: StepPhase.Undo });
         return new OperationReport
         {
             Plan = Plan,
@@ -98,6 +94,7 @@ internal abstract class Operation(TimeProvider time, TimeSpan undoBudget, string
             Steps = result.Steps,
             Error = result.Error?.Message,
             ErrorReason = result.Error?.Reason,
+            Remedy = result.Outcome == OperationOutcome.RolledBack ? result.Error?.Remedy : null,
         };
     }
 

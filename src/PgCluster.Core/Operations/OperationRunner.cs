@@ -7,6 +7,7 @@ namespace PgCluster.Core.Operations;
 /// begins when the undoing begins and that the caller's cancellation does not touch;
 /// once a step that is the point of no return has begun, nothing is undone and cancellation is not heard: every remaining step is
 /// tried, those that nobody waits for again and again within their budget while somebody does not answer, and what failed is reported.
+/// The one exception is an error of that step with <see cref="PgClusterException.IsUndoSafe"/>: then everything is undone.
 /// </summary>
 /// <param name="undoBudget">How long each undo may take.</param>
 /// <param name="observer">Is told of each step; null for nobody.</param>
@@ -40,8 +41,7 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
                 step.Plan, StepPhase.Run, committed && step.TriesAgain ? Persistently(step.RunAsync) : step.RunAsync, TimeSpan.FromSeconds(step.Plan.BudgetSeconds),
                 committed ? CancellationToken.None : cancellationToken).ConfigureAwait(false);
 
-            // A point of no return that said no has decided nothing: the store refused the decision, so the old state can be kept.
-            if (failure is not null && step.Plan.PointOfNoReturn && failure.Reason is Reason.PlanStale or Reason.LockLost or Reason.SchemaChanged)
+            if (step.Plan.PointOfNoReturn && failure is { IsUndoSafe: true })
             {
                 committed = false;
             }
@@ -49,6 +49,7 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
             error ??= failure;
         }
 
+        var lasts = committed || begun.Any(step => step.IsLasting);
         var undoFailed = false;
         while (begun.TryPop(out var step))
         {
@@ -63,7 +64,7 @@ internal sealed class OperationRunner(TimeProvider time, TimeSpan undoBudget, IO
             }
         }
 
-        var outcome = (error, committed, undoFailed) switch
+        var outcome = (error, lasts, undoFailed) switch
         {
             (null, _, _) => OperationOutcome.Succeeded,
             (_, false, false) => OperationOutcome.RolledBack,
@@ -163,6 +164,9 @@ internal sealed record OperationStep(PlanStep Plan, StepAction RunAsync)
     /// True when it is tried again after the point of no return, until its budget is over, while the store, an agent or a pooler does not answer: it does the same each time, and no client waits for it.
     /// </summary>
     public bool TriesAgain { get; init; }
+
+    /// <summary>True when it has effects that no undo removes: a run that fails after this step has begun needs an operator.</summary>
+    public bool IsLasting { get; init; }
 
     /// <summary>Undoes it, when a later step or the step itself fails before the point of no return; null when nothing has to be.</summary>
     public StepAction? UndoAsync { get; init; }

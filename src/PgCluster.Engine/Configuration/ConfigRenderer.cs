@@ -7,23 +7,20 @@ namespace PgCluster.Engine.Configuration;
 /// </summary>
 internal static class ConfigRenderer
 {
-    // The first release refuses a file that has these, and a cluster has one file while an upgrade rolls: they are comments until somebody sets them.
-    static readonly string[] Later =
-    [
-        "tls.operators", "tls.data_loss_operators", "postgres.ca_file", "postgres.authentication", "agent.pgcm_clients", "rejoin.logical_slots", "poolers.ca_file",
-        "rejoin.keep_wal_limit", "rejoin.external_slots", "failover.max_data_loss",
-        "nodes.config_file", "postgres.allow_from",
-        "notifications.implicit_tls", "notifications.helo_name", "notifications.ca_file", "poolers.http",
-    ];
-
     /// <summary>Writes every option.</summary>
     /// <param name="comments">
     /// True for a comment before each option: what it is for, its unit, its default and, with origins, where it came from.
     /// </param>
     /// <param name="origins">Where values came from; null when nobody knows.</param>
     /// <returns>TOML with LF line ends.</returns>
-    public static string Render(ClusterConfig config, bool comments, ConfigOrigins? origins = null)
+    public static string Render(ClusterConfig config, bool comments, ConfigOrigins? origins = null) =>
+        Render(config, comments, origins, ConfigSchema.IsOriginal);
+
+    /// <param name="isOriginal">Whether the oldest release that may read the file has an option.</param>
+    internal static string Render(ClusterConfig config, bool comments, ConfigOrigins? origins, Func<ConfigOption, bool> isOriginal)
     {
+        bool IsComment((ConfigOption Option, string Value) set) => set.Value == set.Option.DefaultText && !isOriginal(set.Option);
+
         var toml = new StringBuilder();
         foreach (var section in ConfigSchema.Sections)
         {
@@ -39,7 +36,7 @@ internal static class ConfigRenderer
                     AppendComment(toml, section.Help);
                 }
 
-                toml.Append(section.Header).Append('\n');
+                Append(toml, section.Header, values.All(IsComment), comments);
                 foreach (var (option, value) in values)
                 {
                     if (comments)
@@ -47,17 +44,16 @@ internal static class ConfigRenderer
                         AppendComment(toml, Comment(option, origins?[$"{path}.{option.Name}"]));
                     }
 
-                    var isComment = value == option.DefaultText && Later.Contains(option.Path);
-                    if (comments || !isComment)
-                    {
-                        toml.Append(isComment ? "# " : "").Append(option.Name).Append(" = ").Append(value).Append('\n');
-                    }
+                    Append(toml, $"{option.Name} = {value}", IsComment((option, value)), comments);
                 }
             }
         }
 
         return toml.ToString();
     }
+
+    static void Append(StringBuilder toml, string line, bool isComment, bool comments) =>
+        toml.Append(!isComment ? line + '\n' : comments ? $"# {line}\n" : "");
 
     static string Comment(ConfigOption option, ConfigOrigin? origin)
     {

@@ -284,6 +284,33 @@ internal static class ConfigSchema
         NotificationConfig.Section(),
     ];
 
+    // The options that each table had in its first release. This list never grows: any other option is a comment while it has its default,
+    // so a file of a newer version stops an older agent only if it turns on something that this agent cannot do.
+    static readonly Dictionary<string, string> Original = new(StringComparer.Ordinal)
+    {
+        ["cluster"] = "name manager",
+        ["etcd"] = "endpoints namespace user password_file ca_file cert_file key_file timeout dial_timeout keep_alive_time "
+            + "keep_alive_timeout primary_key",
+        ["tls"] = "ca_file cert_file key_file",
+        ["postgres"] = "bin_directory user database password_file replication_user connect_timeout",
+        ["agent"] = "probe_interval state_ttl handover_on_stop handoff_directory drain_timeout key_retry_interval",
+        ["proxy"] = "poll_interval get_timeout retry_interval pooler_timeout",
+        ["leader"] = "ttl failsafe watchdog watchdog_device",
+        ["rejoin"] = "rewind base_backup keep_copy slots slot_wal_limit",
+        ["failover"] = "mode primary_crash restart_timeout health_check_timeout lock_timeout lock_ttl pause_timeout pause_expiry "
+            + "resume_timeout migrate_timeout undo_timeout follow_timeout max_lag blocker_age max_archive_backlog",
+        ["health"] = "interval probe_timeout failover_timeout observer_timeout quorum",
+        ["synchronous"] = "mode standbys method max_lag",
+        ["roles"] = "voters standbys adjustment_interval hook hook_timeout",
+        ["pacemaker"] = "resource poll_interval query_timeout command_timeout primary_xpath synchronous_xpath clear_lock_file",
+        ["nodes"] = "name host port agent http pgcm data_directory log_file failure_domain weight no_failover",
+        ["poolers"] = "name host port node keeper user password_file database socket_directory config_file template_file",
+        ["notifications"] = "name type events nodes only_problems timeout url_file command server starttls from to user password_file",
+    };
+
     /// <summary>Every option, in the order they are rendered.</summary>
     public static IReadOnlyList<ConfigOption> Options { get; } = [.. Sections.SelectMany(section => section.Options)];
+
+    /// <summary>True for an option that its table has had since the table's first release.</summary>
+    public static bool IsOriginal(ConfigOption option) => Original.GetValueOrDefault(option.Section, "").Split(' ').Contains(option.Name);
 }

@@ -25,7 +25,7 @@ internal static class DaemonUpgradeChecks
             .. census.Alive.Where(d => d.State != DaemonState.Running && chosen.Any(c => c.Name == d.Name)).Select(d => new PreflightCheck(
                 "NoneAtIt", CheckStatus.Failed, $"pid {d.Pid} of {d.Name} is {d.State}", "wait until it has ended or is running: Get-PgDaemon shows it", Reason.LockHeld)),
         ];
-        return (view.Judged("upgrade", checks) with { Node = chosen.Length == 0 ? null : string.Join(",", chosen.Select(d => d.Name)) }, chosen);
+        return (view.Judged(OperationKinds.Upgrade, checks) with { Node = chosen.Length == 0 ? null : string.Join(",", chosen.Select(d => d.Name)) }, chosen);
     }
 
     /// <summary>The daemons at work that were asked for.</summary>

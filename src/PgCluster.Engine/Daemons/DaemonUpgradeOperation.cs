@@ -30,12 +30,6 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
         return MakePlan(judged, () => AddSteps(inOrder, request.DrainTimeout ?? Config.Agent.DrainTimeout));
     }
 
-    protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
-    {
-        var report = await base.RunStepsAsync(observer, cancellationToken);
-        return report with { Outcome = OutcomeAfter(report, step => step is { Name: "follow", Succeeded: true }) };
-    }
-
     private void AddSteps(ClusterDaemon[] daemons, TimeSpan drain)
     {
         if (daemons.Length > 0)
@@ -51,10 +45,10 @@ internal sealed class DaemonUpgradeOperation(ClusterScope cluster, DaemonUpgrade
 
         foreach (var daemon in daemons)
         {
-            Step("follow", $"let pid {daemon.Pid} ({daemon.Version}) on {daemon.Machine} start {daemon.Program}, and wait until that runs",
+            Step(StepNames.Follow, $"let pid {daemon.Pid} ({daemon.Version}) on {daemon.Machine} start {daemon.Program}, and wait until that runs",
                 [daemon.Name], DaemonControl.ToReplace, Guarded(ct => ReplaceAsync(daemon.Name, ct)));
             Step("drain", string.Create(CultureInfo.InvariantCulture, $"wait until pid {daemon.Pid} has ended: connections may go on for {drain.TotalSeconds:0.###} s"),
-                [daemon.Name], drain + ToEnd, Guarded(ct => DrainAsync(daemon.Name, ct)));
+                [daemon.Name], drain + ToEnd, Guarded(ct => DrainAsync(daemon.Name, ct)), lasting: true);
         }
     }
 

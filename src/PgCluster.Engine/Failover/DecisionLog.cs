@@ -24,7 +24,7 @@ internal static class DecisionLog
         while (true)
         {
             var entry = await store.GetAsync(StoreKeys.Operation, cancellationToken);
-            if (OperationDecision.FromJson(entry?.Value) is not { } current || current.Id != id)
+            if (EngineJson.ReadOrRefuse(entry, EngineJson.Default.OperationDecision) is not { } current || current.Id != id)
             {
                 throw new PgClusterException(Reason.PlanStale, $"operation {id} is no longer the cluster's current one");
             }

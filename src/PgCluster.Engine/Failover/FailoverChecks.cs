@@ -8,9 +8,6 @@ namespace PgCluster.Engine.Failover;
 /// <summary>The checks of a failover that are the same under every manager. Pure: everything they know is in the view.</summary>
 internal static class FailoverChecks
 {
-    /// <summary>Name of the check that says that clients have left the cluster; a plan without it is for one that they use.</summary>
-    internal const string ClientsElsewhere = "ClientsElsewhere";
-
     /// <summary>Whether the store names the primary.</summary>
     internal static PreflightCheck Published(ClusterView view, NodeObservation primary) =>
         view.PublishedNode?.Name == primary.Name
@@ -148,7 +145,7 @@ internal static class FailoverChecks
         if (view.Redirect is { } redirect && (redirect.LeadsAway || redirect.State == RedirectState.Pending))
         {
             yield return redirect.InForce is { InCluster: false } away
-                ? new(ClientsElsewhere, CheckStatus.Warning,
+                ? new("ClientsElsewhere", CheckStatus.Warning,
                     $"switchover {away.RunId} has moved the clients of {away.SourceDatabase} to {away}: "
                     + "the poolers stay as they are, and this moves a primary that clients do not use",
                     "see whether it is the other database that has to be moved")

@@ -26,6 +26,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     private string[] _toLead = [];
     private string[] _toPause = [];
     private long _pausedAt;
+    private bool _areClientsElsewhere;
 
     /// <summary>The names in the caller's certificate; null without one.</summary>
     private IReadOnlyList<string>? Certificate { get; set; }
@@ -62,6 +63,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 
     public OperationPlan Decide(ClusterView view)
     {
+        _areClientsElsewhere = view.Redirect is { LeadsAway: true };
         _toLead = [.. FailoverChecks.PoolersInUse(view).Where(p => p.Pooler.State != PoolerState.Unreachable).Select(p => p.Name)];
         _toPause = [.. FailoverChecks.PoolersInUse(view).Where(p => p.IsToPause).Select(p => p.Name)];
         var judged = DataLossCheck.Restrict(Cluster.Manager.AssessFailover(view, request, Options), Config, Certificate);
@@ -78,13 +80,13 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
         }));
 
     protected void PauseStep() =>
-        Step("pause", "pause every pooler: clients wait", _toPause, Options.PauseTimeout + TimeSpan.FromSeconds(1),
+        Step(StepNames.Pause, "pause every pooler: clients wait", _toPause, Options.PauseTimeout + TimeSpan.FromSeconds(1),
             Guarded(ct => PauseAsync(_toPause, ct)), undo: ("resume them", ct => ResumeAsync(_toPause, ct)));
 
     protected void ResumeSteps()
     {
         Step("repoint", $"wait until every pooler leads to {Plan.To}", _toLead, Options.ResumeTimeout, ct => LeadAsync(_toLead, isLast: false, ct));
-        Step("resume", "resume every pooler", _toPause, Options.PauseExpiry, ct => ServeAsync(_toPause, ct), triesAgain: true);
+        Step(StepNames.Resume, "resume every pooler", _toPause, Options.PauseExpiry, ct => ServeAsync(_toPause, ct), triesAgain: true);
         Step("publish", $"confirm that etcd names {Plan.To}", null, Options.FollowTimeout, ct => ConfirmPublishedAsync(Target, ct), triesAgain: true);
     }
 
@@ -100,16 +102,21 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
     protected override StepAction Guarded(StepAction step) => base.Guarded(async cancellationToken =>
     {
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _deadline!.Token);
+        var hasBegun = false;
         try
         {
             linked.Token.ThrowIfCancellationRequested();
+            hasBegun = true;
             return await step(linked.Token);
         }
         catch (OperationCanceledException e) when (_deadline.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
             throw new PgClusterException(
                 Reason.StepTimeout,
-                string.Create(CultureInfo.InvariantCulture, $"{(Options.PauseTimeout + Options.MigrateTimeout).TotalSeconds:0.###} s (pause_timeout + migrate_timeout) after the pause began there is no new primary"), e);
+                string.Create(CultureInfo.InvariantCulture, $"{(Options.PauseTimeout + Options.MigrateTimeout).TotalSeconds:0.###} s (pause_timeout + migrate_timeout) after the pause began there is no new primary"), e)
+            {
+                IsUndoSafe = !hasBegun,
+            };
         }
     });
 
@@ -141,7 +148,7 @@ internal abstract class FailoverOperation(ClusterScope cluster, FailoverRequest 
 
         // The plan pauses and re-points poolers exactly when they lead to this cluster.
         var redirect = await Store.GetRedirectAsync(cancellationToken);
-        if ((redirect is { LeadsAway: true }) != Plan.Checks.Any(c => c.Name == FailoverChecks.ClientsElsewhere))
+        if ((redirect is { LeadsAway: true }) != _areClientsElsewhere)
         {
             throw new PgClusterException(Reason.PlanStale, $"the clients were led to {redirect?.ToString() ?? "the primary"} after the plan was made");
         }

@@ -44,16 +44,16 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
                 Guarded(ct => CascadeAsync(cascading, ct)), undo: ($"let them stream from {From} again", ct => FollowAsync(cascading, From, ct)));
             CheckpointStep(From);
             PauseStep();
-            Step("stop", $"stop {From} (fast)", [From], Options.MigrateTimeout,
+            Step(StepNames.Stop, $"stop {From} (fast)", [From], Options.MigrateTimeout,
                 Guarded(StopAsync), undo: ($"start {From} again as the primary", RestartAsync));
             Step("prove", $"prove that {target} has replayed the shutdown checkpoint of {From}", [target], Options.MigrateTimeout,
                 Guarded(ProveAsync));
         }
 
-        Step("promote", $"decide for {target}, promote it and publish its address", [target], Options.MigrateTimeout,
+        Step(StepNames.Promote, $"decide for {target}, promote it and publish its address", [target], Options.MigrateTimeout,
             Guarded(PromoteAsync), pointOfNoReturn: true);
         ResumeSteps();
-        Step("follow", $"make the other nodes standbys of {target}", standbys, Options.FollowTimeout,
+        Step(StepNames.Follow, $"make the other nodes standbys of {target}", standbys, Options.FollowTimeout,
             ct => FollowAsync(standbys, target, ct), triesAgain: true);
     }
 
@@ -171,18 +171,27 @@ internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest reque
         {
             return Promoted(await Peers.Node(Target.Name).PromoteAsync(Token, cancellationToken));
         }
-        catch (Exception e) when (e is not PgClusterException { Reason: Reason.PlanStale or Reason.LockLost })
+        catch (PgClusterException e) when (e.Reason is Reason.PlanStale or Reason.LockLost)
+        {
+            // The agent answers with these reasons only when etcd has refused the decision.
+            throw e.AsUndoSafe();
+        }
+        catch (Exception e)
         {
             // Whether the agent decided before it went silent is not known. Deciding for the old primary settles it either way.
             using var budget = new CancellationTokenSource(Options.LockTimeout, Time);
             if (await AbandonAsync(budget.Token))
             {
-                throw new PgClusterException(Reason.PlanStale, $"{Target.Name} was not promoted, and the operation was abandoned: {e.Message}", e) { Target = Target.Name };
+                throw new PgClusterException(Reason.PlanStale, $"{Target.Name} was not promoted, and the operation was abandoned: {e.Message}", e)
+                {
+                    Target = Target.Name,
+                    Remedy = $"Check the agent's log on {Target.Name}, then run the failover again.",
+                    IsUndoSafe = true,
+                };
             }
 
             if (e is OperationCanceledException)
             {
-                // As a cancellation it could be taken for a lost lock, and the promotion be undone.
                 throw new PgClusterException(Reason.StepTimeout, $"{Target.Name} is to be the primary, and did not say in time that it is", e) { Target = Target.Name };
             }
 

@@ -24,7 +24,7 @@ internal static class PoolerCheckup
 
         if (facts.View.Redirect?.InForce is { InCluster: false } away)
         {
-            const string Name = FailoverChecks.ClientsElsewhere;
+            const string Name = "ClientsElsewhere";
             var led = $"switchover {away.RunId} has led the poolers to {away}";
             yield return away switch
             {

@@ -15,7 +15,7 @@ internal static class NodeSuspensionChecks
         if (request.HandsOver && node is not null && view.Nodes.Count == 1)
         {
             var alone = $"{request.Node} is the only node: there is nobody to hand over to, and nothing to do before it is stopped";
-            return view.Judged("handover", [new("AnotherNode", CheckStatus.Passed, alone)]) with { Node = request.Node };
+            return view.Judged(OperationKinds.Handover, [new("AnotherNode", CheckStatus.Passed, alone)]) with { Node = request.Node };
         }
 
         var moves = (request.Drain || request.HandsOver) && node is not null && view.Primary?.Name == node.Name;
@@ -27,7 +27,7 @@ internal static class NodeSuspensionChecks
             CommonChecks.NodeKnown(view, request.Node),
             .. node is null ? [] : Checks(view, request, config, node, primary),
         ];
-        return view.Judged(request.HandsOver ? "handover" : "suspend-node", checks) with
+        return view.Judged(request.HandsOver ? OperationKinds.Handover : OperationKinds.SuspendNode, checks) with
         {
             Node = request.Node, To = failover?.To, Candidates = failover?.Candidates ?? [], Blockers = failover?.Blockers ?? [],
         };

@@ -47,7 +47,7 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
         if (Plan.To is not null)
         {
             var budget = Options.LockTimeout + Options.PauseTimeout + Options.MigrateTimeout + (Options.FollowTimeout * 2) + Options.UndoTimeout;
-            Step("failover", $"move the primary from {node} to {Plan.To}", [node], budget, Guarded(FailOverAsync));
+            Step(StepNames.Failover, $"move the primary from {node} to {Plan.To}", [node], budget, Guarded(FailOverAsync));
         }
 
         if (Config.Synchronous.Mode != SynchronousMode.Manual && request.HandsOver)

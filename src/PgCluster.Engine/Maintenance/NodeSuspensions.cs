@@ -20,7 +20,17 @@ internal static class NodeSuspensions
         From((await store.ListAsync(StoreKeys.SuspendedNodes, cancellationToken)).Entries);
 
     internal static Dictionary<string, NodeSuspension> From(IEnumerable<StoreEntry> entries) =>
-        entries.Select(e => FromJson(e.Value)).OfType<NodeSuspension>().DistinctBy(s => s.Name).ToDictionary(s => s.Name, StringComparer.Ordinal);
+        entries.Select(e => FromJson(e.Value) ?? Unreadable(e)).DistinctBy(s => s.Name).ToDictionary(s => s.Name, StringComparer.Ordinal);
+
+    /// <summary>The key alone takes the node out of service.</summary>
+    private static NodeSuspension Unreadable(StoreEntry entry) => new()
+    {
+        Cluster = "",
+        Name = entry.Key[StoreKeys.SuspendedNodes.Length..],
+        Owner = "an unknown user",
+        Why = "this version cannot read the record",
+        Since = DateTimeOffset.UnixEpoch,
+    };
 
     /// <summary>Takes a node out of service, or changes how long and why.</summary>
     public static async Task PutAsync(IClusterStore store, NodeSuspension suspension, TimeSpan? length, CancellationToken cancellationToken)
@@ -68,7 +78,7 @@ internal static class NodeSuspensions
             new OperationReport
             {
                 Id = Guid.CreateVersion7(now).ToString("n"),
-                Kind = "resume-node",
+                Kind = OperationKinds.ResumeNode,
                 Cluster = config.Name,
                 Node = node,
                 Outcome = OperationOutcome.Succeeded,

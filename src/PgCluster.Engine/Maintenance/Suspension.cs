@@ -74,7 +74,7 @@ internal static class Suspension
         }
 
         await lease.AbandonAsync();
-        await RecordAsync(store, config, "suspend", owner, $"for {length:c}: {why}", time);
+        await RecordAsync(store, config, OperationKinds.Suspend, owner, $"for {length:c}: {why}", time);
         return suspension;
     }
 
@@ -90,7 +90,7 @@ internal static class Suspension
                 [new StoreCondition.ModRevisionIs(StoreKeys.Suspended, entry.ModRevision)], [new StoreOperation.Delete(StoreKeys.Suspended)], cancellationToken);
             if (ended.Succeeded)
             {
-                await RecordAsync(store, config, "resume", actor, $"ended what {suspension.Owner} had asked for: {suspension.Why}", time);
+                await RecordAsync(store, config, OperationKinds.Resume, actor, $"ended what {suspension.Owner} had asked for: {suspension.Why}", time);
                 return suspension;
             }
         }

@@ -25,7 +25,7 @@ internal static class AdoptionChecks
         ];
         return new OperationPlan
         {
-            Kind = "initialize", Cluster = facts.Config.Name, From = primary?.Name, To = primary?.Name, Revision = facts.Store.Revision, Checks = checks,
+            Kind = OperationKinds.Initialize, Cluster = facts.Config.Name, From = primary?.Name, To = primary?.Name, Revision = facts.Store.Revision, Checks = checks,
         };
     }
 

@@ -139,7 +139,16 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
 
     private async Task<string> BeginAsync(CancellationToken cancellationToken)
     {
-        await Peers.Node(Primary.Name).BeginServerAsync(Token, cancellationToken);
+        try
+        {
+            await Peers.Node(Primary.Name).BeginServerAsync(Token, cancellationToken);
+        }
+        catch (PgClusterException e) when (e.Reason is Reason.PlanStale or Reason.LockLost)
+        {
+            // The agent answers with these reasons only before it moves the directory.
+            throw e.AsUndoSafe();
+        }
+
         return $"{Primary.DataDirectory} is database system {_system}";
     }
 
@@ -160,7 +169,10 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
             cancellationToken);
         return commit.Succeeded
             ? $"{Config.Name} is database system {_system}"
-            : throw new PgClusterException(Reason.PlanStale, "somebody else has initialised the cluster meanwhile, or the lock is lost");
+            : throw new PgClusterException(Reason.PlanStale, "somebody else has initialised the cluster meanwhile, or the lock is lost")
+            {
+                IsUndoSafe = true,
+            };
     }
 
     private async Task<string> LeadAsync(CancellationToken cancellationToken)

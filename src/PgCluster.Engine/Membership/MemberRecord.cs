@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Nodes;
 
 namespace PgCluster.Engine.Membership;
 
@@ -46,6 +47,20 @@ internal sealed record MemberRecord
 
     /// <summary>As JSON, as it stands in the store.</summary>
     public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.MemberRecord);
+
+    /// <summary>As JSON that replaces <paramref name="stored"/>, with the settings in it that only a newer version knows.</summary>
+    public string ToJsonOver(string? stored)
+    {
+        var json = JsonNode.Parse(ToJson())!.AsObject();
+        var known = EngineJson.Default.MemberRecord.Properties.Select(p => p.Name);
+        var before = FromJson(stored) is null ? [] : JsonNode.Parse(stored!)!.AsObject();
+        foreach (var (name, value) in before.ExceptBy(known, p => p.Key))
+        {
+            json[name] = value?.DeepClone();
+        }
+
+        return json.ToJsonString();
+    }
 
     /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
     public static MemberRecord? FromJson(string? json) => EngineJson.Read(json, EngineJson.Default.MemberRecord);

@@ -11,7 +11,7 @@ internal static class MembershipChecks
     public static OperationPlan Add(MembershipFacts facts, AddNodeRequest request)
     {
         PreflightCheck[] checks = [.. Common(facts), .. WellFormed(request), .. Free(facts.Config, request), .. Paths(facts.File, request), .. Rules(facts.Config, facts.With(request.Name, RecordOf(request)))];
-        return Plan("add-node", facts, checks);
+        return Plan(OperationKinds.AddNode, facts, checks);
     }
 
     public static OperationPlan Remove(MembershipFacts facts, RemoveNodeRequest request)
@@ -21,7 +21,7 @@ internal static class MembershipChecks
             ? [Unknown(facts, request.Name)]
             : [.. Common(facts), .. NotInCharge(facts.View, request.Name), .. Durable(facts, request.Name), .. Beside(facts.Config, request.Name),
                 .. Rules(facts.Config, facts.With(request.Name, new MemberRecord { Removed = true }))];
-        return Plan("remove-node", facts, checks);
+        return Plan(OperationKinds.RemoveNode, facts, checks);
     }
 
     /// <summary>No primary is asked for: when the only node that is left must not lead, this is how a person lets it.</summary>
@@ -29,7 +29,7 @@ internal static class MembershipChecks
     {
         if (facts.Config.Nodes.FirstOrDefault(n => n.Name == request.Name) is not { } node)
         {
-            return Plan("set-node", facts, [Unknown(facts, request.Name)]) with { Node = request.Name };
+            return Plan(OperationKinds.SetNode, facts, [Unknown(facts, request.Name)]) with { Node = request.Name };
         }
 
         var after = facts.After(request);
@@ -38,7 +38,7 @@ internal static class MembershipChecks
         [
             .. Managed(facts), WellFormed(request), .. retires ? Retired(facts, after, node.Name) : [], .. Rules(facts.Config, after),
         ];
-        return Plan("set-node", facts, checks) with { Node = node.Name };
+        return Plan(OperationKinds.SetNode, facts, checks) with { Node = node.Name };
     }
 
     /// <summary>The record of a node that is added.</summary>

@@ -70,6 +70,7 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
     {
         var entry = await Store.GetAsync(_key, cancellationToken);
         var record = change(MemberRecord.FromJson(entry?.Value) ?? new MemberRecord());
+        var json = record.ToJsonOver(entry?.Value);
         _before = _written == 0 ? entry : _before;
         var commit = await Store.CommitAsync(
             [
@@ -77,10 +78,11 @@ internal abstract class MembershipOperation(ClusterScope cluster, ClusterConfig 
                 new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision),
             ],
             record.Removed
-                ? [new StoreOperation.Put(_key, record.ToJson()), new StoreOperation.Delete(StoreKeys.SuspendedNodes + name)]
-                : [new StoreOperation.Put(_key, record.ToJson())],
+                ? [new StoreOperation.Put(_key, json), new StoreOperation.Delete(StoreKeys.SuspendedNodes + name)]
+                : [new StoreOperation.Put(_key, json)],
             cancellationToken);
-        _written = commit.Succeeded ? commit.Revision : throw new PgClusterException(Reason.LockLost, "the cluster's lock is not this caller's any more") { Target = name };
+        _written = commit.Succeeded ? commit.Revision
+            : throw new PgClusterException(Reason.LockLost, "the cluster's lock is not this caller's any more") { Target = name, IsUndoSafe = true };
         return $"{result} since revision {_written}";
     }
 

@@ -22,7 +22,7 @@ internal static class NewClusterChecks
             .. InitializeChecks.Agents(facts), .. Directories(facts), .. Possible(facts), .. Versions(facts), .. FirstServer(facts.Config, first), .. Copies(facts), .. Access(facts.Config),
             .. InitializeChecks.OtherManagers(facts),
         ];
-        return new OperationPlan { Kind = "create", Cluster = facts.Config.Name, To = first?.Name, Revision = facts.Store.Revision, Checks = checks };
+        return new OperationPlan { Kind = OperationKinds.Create, Cluster = facts.Config.Name, To = first?.Name, Revision = facts.Store.Revision, Checks = checks };
     }
 
     /// <summary>The node whose server is made first; null when none may lead.</summary>

@@ -36,7 +36,7 @@ internal sealed class RemoveNodeOperation(ClusterScope cluster, ClusterConfig fi
     {
         if ((await Store.GetLeaderAsync(cancellationToken))?.Node == request.Name)
         {
-            throw new PgClusterException(Reason.PlanStale, $"{request.Name} has taken the lead meanwhile") { Target = request.Name };
+            throw new PgClusterException(Reason.PlanStale, $"{request.Name} has taken the lead meanwhile") { Target = request.Name, IsUndoSafe = true };
         }
 
         return await WriteAsync(

@@ -30,7 +30,7 @@ internal static class NativeFailoverChecks
             .. FailoverChecks.PoolersInUse(view).Select(p => FailoverChecks.Pooler(view, p, from, forced, request)),
             .. FailoverChecks.Proxies(view, forced, request),
         ];
-        return view.Judged("failover", checks) with { From = from?.Name, To = target, Forced = forced, Candidates = candidates, Blockers = view.Blockers, Nodes = [.. view.Nodes.Select(n => n.Node)] };
+        return view.Judged(OperationKinds.Failover, checks) with { From = from?.Name, To = target, Forced = forced, Candidates = candidates, Blockers = view.Blockers, Nodes = [.. view.Nodes.Select(n => n.Node)] };
     }
 
     private static IEnumerable<PreflightCheck> PlannedChecks(

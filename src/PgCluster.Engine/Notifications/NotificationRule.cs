@@ -14,7 +14,7 @@ internal static class NotificationRule
         is { Kind: ClusterEventKind.LeaderLost or ClusterEventKind.PrimaryRemoved }
         or { Health: HealthState.Unhealthy }
         or { Outcome: not (null or OperationOutcome.Succeeded) }
-        or { OperationKind: "takeover" or "step-down" or "recover" }
+        or { OperationKind: OperationKinds.Takeover or OperationKinds.StepDown or OperationKinds.Recover }
         or { Condition: not null, Resolved: not true };
 
     /// <summary>True for the end of a problem, which is news only after its beginning.</summary>
@@ -50,16 +50,14 @@ internal static class NotificationRule
     private static bool Subscribes(NotificationConfig receiver, ClusterEventKind kind) =>
         receiver.Events.Contains(kind.ToString(), StringComparer.OrdinalIgnoreCase);
 
-    // An upgrade names daemons, not nodes; other operations may name several nodes.
     private static bool Concerns(NotificationConfig receiver, ClusterEvent happened) =>
-        receiver.Nodes.Count == 0 || happened.Node is null || happened.OperationKind == "upgrade"
-        || happened.Node.Split(',', StringSplitOptions.TrimEntries).Append(happened.OldPrimary)
-            .Intersect(receiver.Nodes, StringComparer.OrdinalIgnoreCase).Any();
+        receiver.Nodes.Count == 0 || happened.Nodes is []
+        || happened.Nodes.Append(happened.OldPrimary).Intersect(receiver.Nodes, StringComparer.OrdinalIgnoreCase).Any();
 
     private static bool RepeatsSuspension(NotificationConfig receiver, ClusterEvent happened) => happened.OperationKind switch
     {
-        "suspend" => Subscribes(receiver, ClusterEventKind.SuspensionBegan),
-        "resume" => Subscribes(receiver, ClusterEventKind.SuspensionEnded),
+        OperationKinds.Suspend => Subscribes(receiver, ClusterEventKind.SuspensionBegan),
+        OperationKinds.Resume => Subscribes(receiver, ClusterEventKind.SuspensionEnded),
         _ => false,
     };
 }

@@ -63,14 +63,16 @@ internal abstract class ClusterOperation(ClusterScope cluster, string why, strin
     {
         var lost = _lock?.Lost ?? CancellationToken.None;
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lost);
+        var hasBegun = false;
         try
         {
             linked.Token.ThrowIfCancellationRequested();
+            hasBegun = true;
             return await step(linked.Token);
         }
         catch (OperationCanceledException e) when (lost.IsCancellationRequested)
         {
-            throw new PgClusterException(Reason.LockLost, "the lease of the cluster's lock ended", e);
+            throw new PgClusterException(Reason.LockLost, "the lease of the cluster's lock ended", e) { IsUndoSafe = !hasBegun };
         }
     };
 

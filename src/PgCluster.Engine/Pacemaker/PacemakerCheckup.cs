@@ -12,7 +12,7 @@ internal static class PacemakerCheckup
         foreach (var node in view.Nodes.Where(n => n.Pacemaker is { Error: not null }))
         {
             yield return new("PacemakerAnswers", CheckStatus.Failed, $"{node.Name}: {node.Pacemaker!.Error}", $"start Pacemaker on {node.Name}, or see corosync-quorumtool there",
-                node.Pacemaker.HasQuorum ? Reason.PacemakerUnavailable : Reason.NoQuorum);
+                node.Pacemaker!.HasQuorum ? Reason.PacemakerUnavailable : Reason.NoQuorum);
         }
 
         if (view.Pacemaker is not { } pacemaker)

@@ -47,9 +47,9 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
         }
 
         PauseStep();
-        Step("move", $"ask Pacemaker to move the primary from {from} to {target}", [target], Options.MigrateTimeout,
+        Step(StepNames.Move, $"ask Pacemaker to move the primary from {from} to {target}", [target], Options.MigrateTimeout,
             Guarded(MoveAsync), undo: ("take the constraint back, at the end in any case, and wait for a primary", UndoMoveAsync), atEnd: ClearAsync);
-        Step("promote", $"wait until {target} accepts writes, and publish its address", [target], Options.MigrateTimeout,
+        Step(StepNames.Promote, $"wait until {target} accepts writes, and publish its address", [target], Options.MigrateTimeout,
             Guarded(PromoteAsync), pointOfNoReturn: true);
         ResumeSteps();
         Step("clear", "take back the constraint that moved the primary", [target], Options.MigrateTimeout, ClearAsync);
@@ -141,7 +141,12 @@ internal sealed class PacemakerFailover(ClusterScope cluster, FailoverRequest re
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
         {
             // Nothing of ours was decided: with the constraint gone Pacemaker chooses, and whoever it is will be waited for.
-            throw new PgClusterException(Reason.PlanStale, $"Pacemaker did not make {Target.Name} the primary in time: {e.Message}", e) { Target = Target.Name };
+            throw new PgClusterException(Reason.PlanStale, $"Pacemaker did not make {Target.Name} the primary in time: {e.Message}", e)
+            {
+                Target = Target.Name,
+                Remedy = "Find the cause with crm_mon -1 -A -f. If Pacemaker only needs more time, raise failover.migrate_timeout.",
+                IsUndoSafe = true,
+            };
         }
     }
 

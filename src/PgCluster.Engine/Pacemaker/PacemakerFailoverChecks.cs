@@ -29,7 +29,7 @@ internal static class PacemakerFailoverChecks
             .. FailoverChecks.PoolersInUse(view).Select(p => FailoverChecks.Pooler(view, p, from, false, request)),
             .. FailoverChecks.Proxies(view, false, request),
         ];
-        return view.Judged("failover", checks) with { To = target, Candidates = candidates, Blockers = view.Blockers, Nodes = [.. view.Nodes.Select(n => n.Node)] };
+        return view.Judged(OperationKinds.Failover, checks) with { To = target, Candidates = candidates, Blockers = view.Blockers, Nodes = [.. view.Nodes.Select(n => n.Node)] };
     }
 
     /// <summary>As for any planned failover, and Pacemaker has to have the node as the synchronous standby.</summary>

@@ -73,7 +73,7 @@ internal static class RepairChecks
         Name = request.Node,
         Upstream = view.Primary?.Name,
         KeepCopy = request.KeepCopy,
-        Operation = view.Judged("repair", checks) with { Node = request.Node },
+        Operation = view.Judged(OperationKinds.Repair, checks) with { Node = request.Node },
     };
 
     private static PreflightCheck[] Checks(ClusterView view, RepairRequest request) =>

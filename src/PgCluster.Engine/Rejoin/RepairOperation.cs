@@ -39,14 +39,14 @@ internal sealed class RepairOperation(ClusterScope cluster, RepairRequest reques
         };
         LockStep();
         Step("recheck", $"look once more whether {leader} leads", null, Options.HealthCheckTimeout, Guarded(RecheckAsync));
-        Step(name, text, [node], budget, Guarded(BringBackAsync));
+        Step(name, text, [node], budget, Guarded(BringBackAsync), lasting: true);
         Step("stream", $"wait until {node} streams from {leader}", [node], Options.FollowTimeout, Guarded(StreamAsync));
     });
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
         var report = await base.RunStepsAsync(observer, cancellationToken);
-        return report with { Outcome = OutcomeAfter(report, step => step.Node == request.Node), Timeline = Details.UpstreamTimeline };
+        return report with { Timeline = Details.UpstreamTimeline };
     }
 
     private async Task<RejoinInspection> InspectAsync(string leader, CancellationToken cancellationToken)

@@ -35,8 +35,9 @@ internal static class RestartChecks
             .. chosen.SelectMany(n => Waiting(view, n)),
             .. withPrimary ? PrimaryChecks(view, options) : [],
         ];
-        var nodes = chosen.Length == 0 ? null : string.Join(",", sequence.Nodes.Select(n => n.Node));
-        return (view.Judged("restart", checks) with { Node = nodes, Blockers = withPrimary ? view.Blockers : [] }, sequence);
+        string[] targets = [.. sequence.Nodes.Select(n => n.Node)];
+        var plan = view.Judged(OperationKinds.Restart, checks) with { Node = chosen.Length == 0 ? null : string.Join(",", targets), Targets = targets };
+        return (plan with { Blockers = withPrimary ? view.Blockers : [] }, sequence);
     }
 
     private static PreflightCheck Leader(ClusterView view) => view.Primary is { } primary && view.Leader?.Node == primary.Name

@@ -43,11 +43,7 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {
         var report = await base.RunStepsAsync(observer, cancellationToken);
-        return report with
-        {
-            Outcome = OutcomeAfter(report, step => step.Name == "restart"),
-            NewPrimary = await LeaderNowAsync() ?? Primary,
-        };
+        return report with { NewPrimary = await LeaderNowAsync() ?? Primary };
     }
 
     private void AddSteps(ClusterView view, RestartSequence sequence)
@@ -67,14 +63,14 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
             if (node == Primary)
             {
                 CheckpointStep(node);
-                Step("pause", "pause every pooler: clients wait", poolers, Options.PauseTimeout + TimeSpan.FromSeconds(1),
+                Step(StepNames.Pause, "pause every pooler: clients wait", poolers, Options.PauseTimeout + TimeSpan.FromSeconds(1),
                     Guarded(ct => PauseAsync(poolers, ct)), undo: ("resume them", ct => ResumeAsync(poolers, ct)));
             }
 
-            Step("restart", $"restart {node}: {why}", [node], ToRestart, _ => RestartAsync(node));
+            Step(StepNames.Restart, $"restart {node}: {why}", [node], ToRestart, _ => RestartAsync(node), lasting: true);
             if (node == Primary)
             {
-                Step("resume", "resume every pooler", poolers, Options.ResumeTimeout, ct => ResumeAsync(poolers, ct));
+                Step(StepNames.Resume, "resume every pooler", poolers, Options.ResumeTimeout, ct => ResumeAsync(poolers, ct));
                 Step("stream", $"wait until the standbys stream from {node} again, and as many are synchronous as before", standbys,
                     Options.FollowTimeout, Guarded(ct => StreamAsync(standbys, ct)));
             }
@@ -110,12 +106,12 @@ internal sealed class RestartOperation(ClusterScope cluster, RestartRequest requ
 
         _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken);
         var redirect = await Store.GetRedirectAsync(cancellationToken);
-        if (Plan.Node!.Split(',').Contains(Primary) && redirect is not { LeadsAway: true })
+        if (Plan.Targets.Contains(Primary) && redirect is not { LeadsAway: true })
         {
             await _poolers.RefuseUnplannedAsync(toPause, Options, Time, cancellationToken);
         }
 
-        foreach (var name in Plan.Node.Split(','))
+        foreach (var name in Plan.Targets)
         {
             var server = await ServerOfAsync(name, cancellationToken);
             if (server.State != NodeState.Running || (server.Role == NodeRole.Primary) != (name == Primary))

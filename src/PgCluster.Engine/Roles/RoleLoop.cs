@@ -279,7 +279,7 @@ internal sealed partial class RoleLoop(NodeContext node, RoleWatch watch, IRoleH
         var report = new OperationReport
         {
             Id = Guid.CreateVersion7(began).ToString("n"),
-            Kind = "role",
+            Kind = OperationKinds.Role,
             Cluster = _node.Config.Name,
             Outcome = OperationOutcome.Succeeded,
             OldPrimary = plan.Primary,

@@ -9,26 +9,30 @@ using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.State;
 
-/// <summary>The cluster's small keys, read in one request at one revision. A record is null when its key is absent or unreadable, and is parsed when it is first used.</summary>
+/// <summary>
+/// The cluster's small keys, read in one request at one revision. A record is null when its key is absent, and is parsed when it is first
+/// used. A record about leadership that cannot be parsed is an error, as if etcd had not answered.
+/// </summary>
 internal sealed class ClusterState(StoreKeys keys, StoreSnapshot snapshot)
 {
     /// <summary>Who leads.</summary>
-    public LeaderRecord? Leader => field ??= LeaderRecord.FromJson(this[StoreKeys.Leader]?.Value);
+    public LeaderRecord? Leader => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Leader], EngineJson.Default.LeaderRecord);
 
     /// <summary>Who led last.</summary>
-    public LastLeader? LastLeader => field ??= LastLeader.FromJson(this[StoreKeys.LastLeader]?.Value);
+    public LastLeader? LastLeader => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.LastLeader], EngineJson.Default.LastLeader);
 
     /// <summary>The leader's latest heartbeat.</summary>
     public StoreEntry? Heartbeat => this[StoreKeys.LeaderHeartbeat];
 
     /// <summary>The decision of the current or last operation.</summary>
-    public OperationDecision? Operation => field ??= OperationDecision.FromJson(this[StoreKeys.Operation]?.Value);
+    public OperationDecision? Operation => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Operation], EngineJson.Default.OperationDecision);
 
     /// <summary>The synchronous policies in force.</summary>
-    public SynchronousPolicyRecord? Synchronous => field ??= SynchronousPolicyRecord.FromJson(this[StoreKeys.Synchronous]?.Value);
+    public SynchronousPolicyRecord? Synchronous =>
+        field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Synchronous], EngineJson.Default.SynchronousPolicyRecord);
 
     /// <summary>Which database system the cluster is.</summary>
-    public ClusterIdentity? Cluster => field ??= ClusterIdentity.FromJson(this[StoreKeys.Cluster]?.Value);
+    public ClusterIdentity? Cluster => field ??= EngineJson.ReadOrRefuse(this[StoreKeys.Cluster], EngineJson.Default.ClusterIdentity);
 
     /// <summary>Another database that clients move to, or have moved to.</summary>
     public Redirect? Redirect => field ??= Redirect.FromJson(this[StoreKeys.Redirect]?.Value);

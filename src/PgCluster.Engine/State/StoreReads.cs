@@ -8,24 +8,24 @@ using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.State;
 
-/// <summary>One key as its record; null when it is absent or unreadable. Keys that must fit together are read as a <see cref="ClusterState"/>.</summary>
+/// <summary>One key as its record; see <see cref="ClusterState"/>, which reads keys that must fit together.</summary>
 internal static class StoreReads
 {
     /// <summary>Who leads.</summary>
     public static async Task<LeaderRecord?> GetLeaderAsync(this IClusterStore store, CancellationToken cancellationToken) =>
-        LeaderRecord.FromJson((await store.GetAsync(StoreKeys.Leader, cancellationToken))?.Value);
+        EngineJson.ReadOrRefuse(await store.GetAsync(StoreKeys.Leader, cancellationToken), EngineJson.Default.LeaderRecord);
 
     /// <summary>Who led last.</summary>
     public static async Task<LastLeader?> GetLastLeaderAsync(this IClusterStore store, CancellationToken cancellationToken) =>
-        LastLeader.FromJson((await store.GetAsync(StoreKeys.LastLeader, cancellationToken))?.Value);
+        EngineJson.ReadOrRefuse(await store.GetAsync(StoreKeys.LastLeader, cancellationToken), EngineJson.Default.LastLeader);
 
     /// <summary>The decision of the current or last operation.</summary>
     public static async Task<OperationDecision?> GetOperationAsync(this IClusterStore store, CancellationToken cancellationToken) =>
-        OperationDecision.FromJson((await store.GetAsync(StoreKeys.Operation, cancellationToken))?.Value);
+        EngineJson.ReadOrRefuse(await store.GetAsync(StoreKeys.Operation, cancellationToken), EngineJson.Default.OperationDecision);
 
     /// <summary>The synchronous policies in force.</summary>
     public static async Task<SynchronousPolicyRecord?> GetSynchronousAsync(this IClusterStore store, CancellationToken cancellationToken) =>
-        SynchronousPolicyRecord.FromJson((await store.GetAsync(StoreKeys.Synchronous, cancellationToken))?.Value);
+        EngineJson.ReadOrRefuse(await store.GetAsync(StoreKeys.Synchronous, cancellationToken), EngineJson.Default.SynchronousPolicyRecord);
 
     /// <summary>Another database that clients move to, or have moved to.</summary>
     public static async Task<Redirect?> GetRedirectAsync(this IClusterStore store, CancellationToken cancellationToken) =>

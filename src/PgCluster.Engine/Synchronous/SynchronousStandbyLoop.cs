@@ -155,7 +155,7 @@ internal sealed partial class SynchronousStandbyLoop(
         var report = new OperationReport
         {
             Id = Guid.CreateVersion7(began).ToString("n"),
-            Kind = "synchronous",
+            Kind = OperationKinds.Synchronous,
             Cluster = _config.Name,
             Outcome = OperationOutcome.Succeeded,
             OldPrimary = _self.Name,

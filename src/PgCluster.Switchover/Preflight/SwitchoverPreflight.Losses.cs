@@ -27,10 +27,7 @@ internal static partial class SwitchoverPreflight
         yield return UnlessAccepted(LargeObjectCheck(source, options), SwitchoverRisk.LargeObjects, options);
         yield return UnlessAccepted(SubscriptionCheck(source), SwitchoverRisk.Subscriptions, options);
         yield return AllTablePublications(facts, options);
-        yield return source.UnmatchedExclusions.Count > 0
-            ? Some("ExcludedTables", CheckStatus.Failed, source.UnmatchedExclusions, "patterns that match no table or sequence of the source",
-                "write each as schema.table, with * and ? as wildcards") with { Reason = Reason.InvalidArgument }
-            : Some("ExcludedTables", CheckStatus.Warning, source.Excluded, "tables and sequences whose content is not moved", "see that this is meant");
+        yield return Exclusions(source);
         yield return Some("MaterializedViews", CheckStatus.Warning, source.MaterializedViews, "materialized views are filled once, after the copy",
             "REFRESH MATERIALIZED VIEW on the target after the flip where they have to be newer");
         yield return Some("ForeignTables", CheckStatus.Warning, source.ForeignTables, "foreign tables: their rows stay where they are",
@@ -81,4 +78,9 @@ internal static partial class SwitchoverPreflight
         side.CanSetReplicationRole
             ? "ALTER EVENT TRIGGER … ENABLE, in place of ALWAYS or REPLICA, keeps them from that"
             : $"let {side.User} set session_replication_role, or disable them until the move is complete");
+
+    private static PreflightCheck Exclusions(DatabaseFacts source) => source.UnmatchedExclusions.Count > 0
+        ? Some("ExcludedTables", CheckStatus.Failed, source.UnmatchedExclusions, "patterns that match no table or sequence of the source",
+            "write each as schema.table, with * and ? as wildcards") with { Reason = Reason.InvalidArgument }
+        : Some("ExcludedTables", CheckStatus.Warning, source.Excluded, "tables and sequences whose content is not moved", "see that this is meant");
 }

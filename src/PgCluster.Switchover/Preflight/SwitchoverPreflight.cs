@@ -49,9 +49,17 @@ internal static partial class SwitchoverPreflight
     }
 
     /// <summary>The failed check that makes a comparison of the two databases meaningless; null when there is none.</summary>
-    public static PreflightCheck? RefusalOfComparison(SwitchoverFacts facts, SwitchoverOptions options) => Assess(facts, options).Checks.FirstOrDefault(
-        c => c is { Status: CheckStatus.Failed, Name: "SourceReachable" or "TargetReachable" or "SameDatabase" or "SourceDirect" or "TargetDirect" }
-            or { Status: CheckStatus.Failed, Name: "Versions" or "Schemas" or "ExcludedTables" });
+    public static PreflightCheck? RefusalOfComparison(SwitchoverFacts facts, SwitchoverOptions options)
+    {
+        PreflightCheck[] checks = facts.Source.Problem != DatabaseProblem.None || facts.Target.Problem != DatabaseProblem.None
+            ? [Reachable("SourceReachable", facts.Source), Reachable("TargetReachable", facts.Target)]
+            :
+            [
+                SameDatabase(facts), Direct("SourceDirect", facts.Source), Direct("TargetDirect", facts.Target), Versions(facts),
+                Schemas(facts.Source, options), Exclusions(facts.Source),
+            ];
+        return checks.FirstOrDefault(c => c.Status == CheckStatus.Failed);
+    }
 
     private static (SwitchoverEngine Engine, IReadOnlyList<string> Reasons) Choose(
         SwitchoverEngine asked, PreflightCheck[] logical, PreflightCheck[] changelog)
@@ -167,11 +175,13 @@ internal static partial class SwitchoverPreflight
         : Fail(name, $"{side.User} may not set session_replication_role in {side.Address}: triggers and foreign keys would act on carried rows",
             "connect as a superuser, or GRANT SET ON PARAMETER session_replication_role (15 and later)");
 
+    private static PreflightCheck Schemas(DatabaseFacts source, SwitchoverOptions options) =>
+        Some("Schemas", CheckStatus.Failed, [.. options.Schemas.Except(source.Schemas)], "schemas the source does not have", "correct the names");
+
     private static IEnumerable<PreflightCheck> ContentChecks(SwitchoverFacts facts, SwitchoverOptions options)
     {
         var (source, target) = (facts.Source, facts.Target);
-        yield return Some("Schemas", CheckStatus.Failed, [.. options.Schemas.Except(source.Schemas)], "schemas the source does not have",
-            "correct the names");
+        yield return Schemas(source, options);
         yield return source.Catalog.Tables.Count == 0
             ? Fail("Tables", "no table of the source is to be moved", "correct schemas and exclusions")
             : Pass("Tables", Invariant($"{source.Catalog.Tables.Count} tables, {source.Catalog.Sequences.Count} sequences"));

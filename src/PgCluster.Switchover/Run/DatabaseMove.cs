@@ -42,9 +42,14 @@ internal sealed class DatabaseMove(
 
     /// <summary>Makes the plan for a move between two databases, each named as host:port/database.</summary>
     public OperationPlan Decide(string from, string to, IReadOnlyList<PreflightCheck> checks) => MakePlan(
-        new OperationPlan { Kind = definition.Rollback ? "switchover rollback" : "switchover", Cluster = from, From = from, To = to, Checks = checks },
+        new OperationPlan
+        {
+            Kind = definition.Rollback ? OperationKinds.DatabaseMoveRollback : OperationKinds.DatabaseMove,
+            Cluster = from, From = from, To = to, Checks = checks,
+        },
         () =>
         {
+            Plan = Plan with { NeedsCluster = Options.Stop == SwitchoverStop.Pooler };
             Step("announce", "gather the nodes of the application and begin", [from], limits.HelloWindow + (4 * limits.ResetTimeout) + limits.GuardLockTimeout,
                 ct => Nodes.BeginAsync(ct), undo: ("tell them that it is off", CallOffAsync));
             Step("lock", "take the executor's lock and mark the source as in progress", [from], limits.GuardLockTimeout,
@@ -69,6 +74,7 @@ internal sealed class DatabaseMove(
             NewPrimary = _isFlipped ? Plan.To : _isInDoubt ? null : Plan.From,
             PausedSeconds = WriteStopSeconds(report.Steps),
             Error = report.Error is { } error ? error + WhoWasInTheWay(report) + LeftBehind(report) : null,
+            Remedy = report.Remedy ?? RemedyOf(report),
         };
     }
 
@@ -96,7 +102,7 @@ internal sealed class DatabaseMove(
             WatchedStep("settings", "bring the settings and rights of the database over", to, limits.GuardLockTimeout, ct => Site.BringSettingsAsync(ct));
         }
 
-        WatchedStep("track", $"keep every change from here on ({definition.Engine})", from, NoHurry, ct => Rows.TrackAsync(ct));
+        WatchedStep(StepNames.Track, $"keep every change from here on ({definition.Engine})", from, NoHurry, ct => Rows.TrackAsync(ct));
         WatchedStep("copy", $"copy every row, {Options.Jobs} at a time", to, NoHurry, ct => Rows.CopyAsync(new CopyProgress(Nodes, _progress), ct));
         if (Options.CopySchema)
         {
@@ -131,30 +137,30 @@ internal sealed class DatabaseMove(
             ct => Nodes.PauseAsync(ct), undo: ("let them go on", CallOffAsync));
         if (Options.Stop == SwitchoverStop.Pooler)
         {
-            GuardedStep("route", "announce to the poolers where they will lead", null, wait,
+            GuardedStep(StepNames.Route, "announce to the poolers where they will lead", null, wait,
                 ct => Route!.PrepareAsync(ct), undo: ("withdraw it", ct => Route!.ReleaseAsync(ct)));
-            GuardedStep("stop", "pause the poolers", null, LongestStop, ct => Route!.StopAsync(ct), undo: ("resume them", null));
+            GuardedStep(StepNames.Stop, "pause the poolers", null, LongestStop, ct => Route!.StopAsync(ct), undo: ("resume them", null));
         }
 
-        GuardedStep("fence", $"lock the tables against every writer{(Options.Stop == SwitchoverStop.Gate ? ", gates first" : "")}", [from], LongestStop,
+        GuardedStep(StepNames.Fence, $"lock the tables against every writer{(Options.Stop == SwitchoverStop.Gate ? ", gates first" : "")}", [from], LongestStop,
             ct => Site.FenceAsync(ct), undo: ("let them go on", ct => Site.UnfenceAsync(ct)));
         FencedStep("drain", "apply the last changes", to, ct => Rows.DrainAsync(ct));
         FencedStep("objects", "copy the last changes of large objects", to, ct => Site.CopyLargeObjectsAsync(ct));
         FencedStep("sequences", "set every sequence to the source's position", to, ct => Site.CopySequencesAsync(ct));
         FencedStep("turn", Options.WayBack ? "keep from here on what changes on the target" : "end the flow", to, TurnAsync, undo: ("let it flow again", null));
         FencedStep("open", "let the target take writes", to, ct => Site.OpenTargetAsync(ct), undo: ("", CloseQuicklyAsync));
-        Step("flip", "flip the pointer and refuse writes on the source, in one transaction", [from], LongestStop, Observed(FlipAsync), pointOfNoReturn: true);
+        Step(StepNames.Flip, "flip the pointer and refuse writes on the source, in one transaction", [from], LongestStop, Observed(FlipAsync), pointOfNoReturn: true);
         if (Options.Stop == SwitchoverStop.Pooler)
         {
             Step("repoint", "lead the poolers to the target", null, LongestStop, Flipped(ct => Route!.SwitchAsync(ct)));
-            Step("resume", "let the poolers' clients go on", null, LongestStop, Flipped(ct => Route!.ReleaseAsync(ct)));
+            Step(StepNames.Resume, "let the poolers' clients go on", null, LongestStop, Flipped(ct => Route!.ReleaseAsync(ct)));
         }
 
         Step("done", "tell the nodes", [from], wait, Flipped(ct => Nodes.FinishAsync(ct)));
 
         // Sequences and the change log's triggers go one by one, and there may be thousands.
         Step("seal", "stop the sequences and large objects of the old database", [from], 10 * wait, Flipped(Observed(ct => Site.SealAsync(ct), wait)));
-        Step("back", Options.WayBack ? "let the old database replicate from the new one" : "remove what the flow left behind", [from], 10 * wait,
+        Step(StepNames.Back, Options.WayBack ? "let the old database replicate from the new one" : "remove what the flow left behind", [from], 10 * wait,
             Flipped(FlowBackAsync));
     }
 
@@ -284,7 +290,7 @@ internal sealed class DatabaseMove(
     {
         if (WhyOff() is { } why)
         {
-            throw new PgClusterException(Reason.PlanStale, why);
+            throw new PgClusterException(Reason.PlanStale, why) { IsUndoSafe = true };
         }
 
         try
@@ -295,7 +301,7 @@ internal sealed class DatabaseMove(
         }
         catch (PgClusterException e)
         {
-            _isInDoubt = e.Reason is not (Reason.PlanStale or Reason.SchemaChanged);
+            _isInDoubt = !e.IsUndoSafe;
             Remember(e);
             throw;
         }
@@ -304,21 +310,31 @@ internal sealed class DatabaseMove(
     /// <summary>For whoever asks for the status later. The lines after the first may quote rows.</summary>
     private void Remember(PgClusterException error) => _failure = $"the run has failed: {error.Message.Split('\n')[0]}";
 
+    /// <summary>The default remedies of these reasons are about a cluster's nodes, and a move may have no cluster.</summary>
+    private static string? RemedyOf(OperationReport report) => report switch
+    {
+        { Outcome: OperationOutcome.NeedsOperator } => "Get-PgSwitchover shows the database in charge, and the report the steps that failed.",
+        { ErrorReason: Reason.StepTimeout } => "Remove what delayed the step, or raise its timeout with -Limit. Then run Start-PgSwitchover again.",
+        { ErrorReason: Reason.PlanStale or Reason.PostgresUnavailable or Reason.BlockedBySessions } =>
+            "Correct what the message names, check the state with Get-PgSwitchover, and run Start-PgSwitchover again.",
+        _ => null,
+    };
+
     private string WhoWasInTheWay(OperationReport report) =>
         _waiting is { } waiting && !_isFlipped && !report.Error!.Contains(waiting, StringComparison.Ordinal) ? $"; it was {waiting}" : "";
 
     /// <summary>What a run that failed goes on keeping for the next one, at the cost of the source's disk.</summary>
     private string LeftBehind(OperationReport report) =>
-        report.Outcome == OperationOutcome.RolledBack && report.Steps.Any(s => s.Name == "track" && (s.Succeeded || report.ErrorReason == Reason.SchemaChanged))
+        report.Outcome == OperationOutcome.RolledBack && report.Steps.Any(s => s.Name == StepNames.Track && (s.Succeeded || report.ErrorReason == Reason.SchemaChanged))
             ? $" ({(definition.Engine == SwitchoverEngine.Logical ? $"slot {RunLinks.Of(_parts!.RunId).Forward} keeps WAL" : "the change log grows")} on the source "
                 + "until Start-PgSwitchover goes on or Reset-PgSwitchover removes it)"
             : "";
 
     private static double? WriteStopSeconds(IReadOnlyList<StepReport> steps)
     {
-        var first = steps.FirstOrDefault(s => s is { Name: "stop" or "fence", Phase: StepPhase.Run });
-        var last = steps.LastOrDefault(s => s is { Name: "flip" or "resume", Phase: StepPhase.Run }
-            or { Name: "fence" or "route", Phase: StepPhase.Undo });
+        var first = steps.FirstOrDefault(s => s is { Name: StepNames.Stop or StepNames.Fence, Phase: StepPhase.Run });
+        var last = steps.LastOrDefault(s => s is { Name: StepNames.Flip or StepNames.Resume, Phase: StepPhase.Run }
+            or { Name: StepNames.Fence or StepNames.Route, Phase: StepPhase.Undo });
         return first is null || last is null ? null : last.StartedSeconds + last.ElapsedSeconds - first.StartedSeconds;
     }
 

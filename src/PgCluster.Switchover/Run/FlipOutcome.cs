@@ -45,5 +45,5 @@ internal static class FlipOutcome
     }
 
     internal static PgClusterException NotFlipped(Exception cause) =>
-        new(Reason.PlanStale, $"the pointer was not flipped: {DriverError.Describe(cause)}", cause);
+        new(Reason.PlanStale, $"the pointer was not flipped: {DriverError.Describe(cause)}", cause) { IsUndoSafe = true };
 }

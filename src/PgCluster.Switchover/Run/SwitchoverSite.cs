@@ -204,6 +204,10 @@ internal sealed class SwitchoverSite(
             isSent = true;
             warning = await fence.CommitAsync(cancellationToken).ConfigureAwait(false);
         }
+        catch (PgClusterException e) when (!isSent)
+        {
+            throw e.AsUndoSafe();
+        }
         catch (Exception e) when (e is NpgsqlException or OperationCanceledException or InvalidOperationException or TimeoutException)
         {
             await fence.DisposeAsync().ConfigureAwait(false);

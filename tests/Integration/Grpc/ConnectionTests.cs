@@ -1,8 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
 using Grpc.Core;
+using Grpc.Core.Interceptors;
 using Grpc.Net.Client;
 using PgCluster.Adapters.Grpc;
+using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.Process;
 using PgCluster.Protos.Pgcm;
 using PgCluster.Tests.Integration.Fixtures;
@@ -27,6 +29,21 @@ public sealed class ConnectionTests
         var error = await MigrateAsync(channel);
 
         Assert.Equal((status, "gehalten von pg01 – für 5 s", reason), (error.StatusCode, error.Status.Detail, GrpcReason.Find(error)));
+    }
+
+    [Theory]
+    [InlineData("Remove /srv/données,\nthen try again.")]
+    [InlineData(null)]
+    public async Task The_remedy_of_an_error_reaches_the_caller(string? remedy)
+    {
+        await using var server = await TestServer.StartAsync(migrate: _ => throw new PgClusterException(Reason.LockHeld, "no") { Remedy = remedy });
+        using var channel = GrpcConnection.Open(server.Address);
+        var peer = channel.Intercept(new PeerFailures("the agent", "here", Reason.AgentUnreachable, (_, _) => Task.CompletedTask));
+
+        var error = await Assert.ThrowsAsync<PgClusterException>(
+            async () => await new Protos.Pgcm.Failover.FailoverClient(peer).migrateAsync(new(), cancellationToken: TestContext.Current.CancellationToken));
+
+        Assert.Equal((Reason.LockHeld, remedy), (error.Reason, error.Remedy));
     }
 
     [Fact]

@@ -93,6 +93,20 @@ public sealed class ConfigRendererTests
     }
 
     [Fact]
+    public void A_table_that_an_older_release_lacks_is_a_comment_until_one_of_its_options_is_set()
+    {
+        var config = ConfigTexts.Load(ConfigTexts.ThreeNodes).Config;
+        var changed = config with { Roles = config.Roles with { Voters = 5 } };
+
+        Assert.Contains("\n# [roles]\n", Render(config, comments: true), StringComparison.Ordinal);
+        Assert.DoesNotContain("[roles]", Render(config, comments: false), StringComparison.Ordinal);
+        Assert.Contains("\n[roles]\nvoters = 5\n\n", Render(changed, comments: false), StringComparison.Ordinal);
+        Assert.All([config, changed], c => Assert.Equal(c, ConfigTexts.Load(Render(c, comments: true)).Config));
+
+        static string Render(ClusterConfig c, bool comments) => ConfigRenderer.Render(c, comments, null, option => option.Section != "roles");
+    }
+
+    [Fact]
     public void A_file_name_with_a_line_end_does_not_break_out_of_its_comment()
     {
         var origins = new ConfigOrigins { ["cluster.name"] = new(ConfigSource.File, "a\nname = \"evil\"\u0001", new(1, 1)) };

@@ -1,5 +1,3 @@
-using PgCluster.Engine.Operations;
-
 namespace PgCluster.Tests.Unit.Operations;
 
 public sealed class OperationRunnerTests
@@ -101,23 +99,49 @@ public sealed class OperationRunnerTests
 
     [Theory]
     [InlineData(Reason.PlanStale)]
-    [InlineData(Reason.LockLost)]
-    public async Task A_point_of_no_return_that_the_store_refused_is_undone(Reason reason)
+    [InlineData(Reason.AgentUnreachable)]
+    public async Task A_point_of_no_return_that_was_not_passed_is_undone(Reason reason)
     {
-        var result = await RunAsync(Step("a", undo: "undo a"), Step("final", final: true, fails: new PgClusterException(reason, "refused")), Step("c"));
+        var refusal = new PgClusterException(reason, "refused").AsUndoSafe();
+        var result = await RunAsync(Step("a", undo: "undo a"), Step("final", final: true, fails: refusal), Step("c"));
 
         Assert.Equal(["a", "final", "undo a"], _order);
         Assert.Equal(OperationOutcome.RolledBack, result.Outcome);
     }
 
-    [Fact]
-    public async Task A_point_of_no_return_that_failed_in_doubt_is_not_undone()
+    [Theory]
+    [InlineData(Reason.AgentUnreachable)]
+    [InlineData(Reason.PlanStale)]
+    [InlineData(Reason.LockLost)]
+    [InlineData(Reason.SchemaChanged)]
+    public async Task A_point_of_no_return_that_failed_in_doubt_is_not_undone(Reason reason)
     {
         var result = await RunAsync(
-            Step("a", undo: "undo a"), Step("final", final: true, fails: new PgClusterException(Reason.AgentUnreachable, "silent")), Step("c"));
+            Step("a", undo: "undo a"), Step("final", final: true, fails: new PgClusterException(reason, "in doubt")), Step("c"));
 
         Assert.Equal(["a", "final", "c"], _order);
         Assert.Equal(OperationOutcome.NeedsOperator, result.Outcome);
+    }
+
+    [Fact]
+    public async Task A_later_step_cannot_reopen_the_point_of_no_return()
+    {
+        var refusal = new PgClusterException(Reason.LockLost, "refused").AsUndoSafe();
+        var result = await RunAsync(Step("a", undo: "undo a"), Step("final", final: true), Step("c", fails: refusal));
+
+        Assert.Equal(["a", "final", "c"], _order);
+        Assert.Equal(OperationOutcome.NeedsOperator, result.Outcome);
+    }
+
+    [Theory]
+    [InlineData(true, OperationOutcome.NeedsOperator)]
+    [InlineData(false, OperationOutcome.RolledBack)]
+    public async Task A_run_is_not_rolled_back_once_a_lasting_step_has_begun(bool hasBegun, OperationOutcome outcome)
+    {
+        var (lasting, failing) = (Step("lasting") with { IsLasting = true }, Step("b", fails: new PgClusterException(Reason.Internal, "no")));
+        var result = await RunAsync([Step("a", undo: "undo a"), .. hasBegun ? [lasting, failing] : new[] { failing, lasting }]);
+
+        Assert.Equal(("undo a", outcome), (_order[^1], result.Outcome));
     }
 
     [Fact]

@@ -300,7 +300,8 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
 
         foreach (var order in orders)
         {
-            Assert.Equal(Reason.NotSupportedHere, (await Assert.ThrowsAsync<PgClusterException>(order)).Reason);
+            var refusal = await Assert.ThrowsAsync<PgClusterException>(order);
+            Assert.Equal((Reason.NotSupportedHere, "Use the tools of Pacemaker."), (refusal.Reason, refusal.Remedy));
         }
     }
 

@@ -16,11 +16,15 @@ public sealed class RoleRecordTests
         Assert.Equal((MemberRole.StandBy, MemberRole.Spare, Record.DecidedAt), (read.Of("PG02"), read.Of("pg09"), read.DecidedAt));
     }
 
+    [Fact]
+    public void A_role_of_a_newer_version_is_neither_voter_nor_spare() =>
+        Assert.Equal(MemberRole.StandBy, RoleRecord.FromJson("""{"primary":"pg01","roles":{"pg02":"Witness"}}""")!.Of("pg02"));
+
     [Theory]
     [InlineData(null)]
     [InlineData("")]
     [InlineData("{}")]
-    [InlineData("{\"primary\":\"pg01\",\"roles\":{\"pg01\":\"King\"}}")]
+    [InlineData("{\"primary\":\"pg01\",\"roles\":{\"pg01\":[]}}")]
     public void What_is_no_record_is_none(string? json) => Assert.Null(RoleRecord.FromJson(json));
 
     [Fact]

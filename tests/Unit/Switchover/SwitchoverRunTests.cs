@@ -1,4 +1,3 @@
-using PgCluster.Engine.Operations;
 using PgCluster.Engine.Switchover;
 using PgCluster.Switchover;
 
@@ -64,7 +63,7 @@ public sealed class SwitchoverRunTests : IAsyncDisposable
     [Fact]
     public async Task A_flip_that_did_not_happen_is_taken_back()
     {
-        _fake.Fail("flip", new PgClusterException(Reason.PlanStale, "it was reset"));
+        _fake.Fail("flip", new PgClusterException(Reason.PlanStale, "it was reset").AsUndoSafe());
 
         OperationReport result = await RunAsync(Plan(_options));
 

@@ -1,0 +1,54 @@
+namespace PgCluster;
+
+/// <summary>The values of <see cref="OperationReport.Kind"/>. The history and users' scripts have them, so they never change.</summary>
+internal static class OperationKinds
+{
+    public const string Failover = "failover";
+    public const string Takeover = "takeover";
+    public const string StepDown = "step-down";
+    public const string Recover = "recover";
+    public const string Rejoin = "rejoin";
+    public const string Repair = "repair";
+    public const string Restart = "restart";
+    public const string Role = "role";
+    public const string Synchronous = "synchronous";
+    public const string Handover = "handover";
+    public const string Upgrade = "upgrade";
+    public const string Suspend = "suspend";
+    public const string Resume = "resume";
+    public const string SuspendNode = "suspend-node";
+    public const string ResumeNode = "resume-node";
+    public const string Create = "create";
+    public const string Initialize = "initialize";
+    public const string AddNode = "add-node";
+    public const string SetNode = "set-node";
+    public const string RemoveNode = "remove-node";
+    public const string CreateHosts = "create-hosts";
+    public const string AdoptHosts = "adopt-hosts";
+    public const string AddHost = "add-host";
+    public const string HostSetup = "host-setup";
+    public const string DatabaseMove = "switchover";
+    public const string DatabaseMoveRollback = "switchover rollback";
+
+    public static bool IsDatabaseMove(string kind) => kind is DatabaseMove or DatabaseMoveRollback;
+}
+
+/// <summary>
+/// The steps that summaries and pictures look up in a report, where a step has only its name. What an operation does never depends on one.
+/// </summary>
+internal static class StepNames
+{
+    public const string Back = "back";
+    public const string Failover = "failover";
+    public const string Fence = "fence";
+    public const string Flip = "flip";
+    public const string Follow = "follow";
+    public const string Move = "move";
+    public const string Pause = "pause";
+    public const string Promote = "promote";
+    public const string Restart = "restart";
+    public const string Resume = "resume";
+    public const string Route = "route";
+    public const string Stop = "stop";
+    public const string Track = "track";
+}
