@@ -164,6 +164,7 @@ internal sealed class PostmasterProcess(
         LetGoOfListeners();
         await leftovers.ClearAsync(cancellationToken);
         server.Mark.Remove();
+        server.SkippedTimelines.RemoveUnused();
         if (File.Exists(server.InData(ServerInstance.StandbySignal)))
         {
             settings.Edit_NeedsGate(StandbySettings.ClearRecoveryTargets);

@@ -128,6 +128,16 @@ internal sealed class ServerArchive(
         }
     }
 
+    /// <summary>Queues files of pg_wal that the archive may have already.</summary>
+    internal async Task QueueAsync(ProcessIdentity postmaster, IReadOnlyList<string> names, CancellationToken cancellationToken)
+    {
+        if (names.Count > 0 && await ReadArchivingAsync(postmaster, cancellationToken) is { Queue: { } queue })
+        {
+            queue.Remember(names);
+            names.ToList().ForEach(queue.Queue);
+        }
+    }
+
     /// <summary>Records the files that wait for an archiver that was killed.</summary>
     internal void RememberQueue()
     {
@@ -166,7 +176,7 @@ internal sealed class ServerArchive(
             return;
         }
 
-        if (command.Length == 0)
+        if (command.Length == 0 || server.SkippedTimelines.IsSkipped(file))
         {
             PostgresLog.RefusalAccepted(server.Logger, server.Options.NodeName, file);
         }

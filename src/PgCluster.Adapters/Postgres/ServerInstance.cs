@@ -32,6 +32,8 @@ internal sealed class ServerInstance(LocalPostgresOptions options, TimeProvider 
 
     internal DeposedMark Mark => new(Options.DataDirectory);
 
+    internal SkippedTimelines SkippedTimelines => new(Options.DataDirectory, Owner);
+
     internal FallbackConfiguration Fallback => new(Options.DataDirectory, Owner);
 
     internal string[] ConfigArguments => PackagedServer.Arguments(PostgresBinaries.ReadMajor(Options.DataDirectory), FindConfigFile());

@@ -12,7 +12,7 @@ internal sealed class ServerPromotion(
     // A promotion that nothing holds up is over by then.
     private static readonly TimeSpan BetweenConflicts = TimeSpan.FromMilliseconds(100);
 
-    internal async Task<int> RunAsync(CancellationToken cancellationToken)
+    internal async Task<int> RunAsync(int leastTimeline, CancellationToken cancellationToken)
     {
         const string IsStandby = "SELECT pg_is_in_recovery()";
         const string Timeline = "SELECT substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)";
@@ -28,6 +28,7 @@ internal sealed class ServerPromotion(
                 if (wasStandby)
                 {
                     await archive.InheritUnarchivedWalAsync(postmaster, connection, cancellationToken);
+                    await SkipTimelinesAsync(postmaster, leastTimeline, cancellationToken);
 
                     // The same two steps as pg_promote and pg_ctl, which then look ten times a second only.
                     var file = Path.Combine(server.Options.DataDirectory, "promote");
@@ -65,6 +66,19 @@ internal sealed class ServerPromotion(
         catch (Exception e) when (e is NpgsqlException or TimeoutException)
         {
             throw server.Unavailable("could not be promoted", e);
+        }
+    }
+
+    private async Task SkipTimelinesAsync(ProcessIdentity postmaster, int leastTimeline, CancellationToken cancellationToken)
+    {
+        try
+        {
+            // A restore finds the latest timeline only if the archive has a history file for every number before it.
+            await archive.QueueAsync(postmaster, server.SkippedTimelines.SkipTo(leastTimeline), cancellationToken);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw server.Unavailable("cannot be promoted: its pg_wal takes no history file", e);
         }
     }
 

@@ -13,7 +13,8 @@ internal sealed class ServerReplication(
 {
     private static readonly string[] UpstreamSettings = ["primary_conninfo", "primary_slot_name"];
 
-    public Task<int> PromoteAsync(CancellationToken cancellationToken) => promotion.RunAsync(cancellationToken);
+    public Task<int> PromoteAsync(CancellationToken cancellationToken, int leastTimeline = 0) =>
+        promotion.RunAsync(leastTimeline, cancellationToken);
 
     public async Task FollowAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
     {

@@ -25,6 +25,9 @@ internal sealed class ElectionBallot(ClusterState state)
     /// <summary>See <see cref="Synchronous.CommitQuorum.RecordsAreOutdated"/>.</summary>
     public bool RecordsAreOutdated { get; init; }
 
+    /// <summary>The node that holds the election. Its vote is always awaited: it may be the last leader, and the only candidate.</summary>
+    public string? Holder { get; init; }
+
     /// <summary>What makes a takeover void when it does not hold any more.</summary>
     public IReadOnlyList<StoreCondition> Unchanged =>
         [state.Unchanged(StoreKeys.LastLeader), state.Unchanged(StoreKeys.Operation), state.Unchanged(StoreKeys.Synchronous), state.Unchanged(StoreKeys.Cluster)];
@@ -68,7 +71,8 @@ internal sealed class ElectionBallot(ClusterState state)
 
         // Nothing that a lost leader or a node that all observers miss could say is worth waiting for, except of one that nobody but itself may follow.
         var needed = Task.WhenAll(asked
-            .Where(a => RecordsAreOutdated || (a.Node.Name == LastLeader?.Node ? LastLeader.MayStillRun : isHealthy(a.Node.Name) != false))
+            .Where(a => RecordsAreOutdated || a.Node.Name == Holder
+                || (a.Node.Name == LastLeader?.Node ? LastLeader.MayStillRun : isHealthy(a.Node.Name) != false))
             .Select(a => a.Answer));
         var first = await Task.WhenAny(needed, EnoughAsync());
         if (first != needed)

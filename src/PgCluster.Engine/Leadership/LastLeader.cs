@@ -35,6 +35,9 @@ internal sealed record LastLeader(string Node, int Timeline, string Term, Lsn? L
     /// <summary>Whether a node may be elected after it: where it may still run nobody but itself, or the two would run at once.</summary>
     public bool MayBeReplacedBy(string node) => !MayStillRun || node == Node;
 
+    /// <summary>The timeline of a promotion: above the standby's own, and above that of every earlier leader, even one it never heard of.</summary>
+    public static int NextTimeline(int own, LastLeader? last) => Math.Max(own, Math.Max(last?.Timeline ?? 0, last?.ReplacedTimeline ?? 0)) + 1;
+
     /// <summary>The record with which a node begins a term on a new timeline.</summary>
     /// <param name="previous">The record that it replaces; null when there is none.</param>
     public static LastLeader Promoted(string node, int timeline, Lsn? lsn, LastLeader? previous) => new(node, timeline, "", lsn)

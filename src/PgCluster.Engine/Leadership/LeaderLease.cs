@@ -27,6 +27,9 @@ internal sealed partial class LeaderLease(
     /// <summary>The term this node leads in; null when it does not lead.</summary>
     public string? Term => _hold?.Record.Term;
 
+    /// <summary>The timeline on record for this term; 0 when this node does not lead.</summary>
+    public int Timeline => _hold?.Record.Timeline ?? 0;
+
     /// <summary>What a transaction that only the leader may do has as a condition; null when this node does not lead.</summary>
     public StoreCondition? Holding => _hold is { } hold ? new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt) : null;
 

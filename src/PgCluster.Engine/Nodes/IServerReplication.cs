@@ -7,7 +7,8 @@ internal interface IServerReplication
     /// Promotes a standby and returns when it accepts writes, with the new timeline. Success when it is a primary already. Sessions that keep it from replaying what it has received are ended.
     /// WAL that the former primary has not archived is queued for the archiver. A standby whose restore_command hangs is restarted first.
     /// </summary>
-    Task<int> PromoteAsync(CancellationToken cancellationToken);
+    /// <param name="leastTimeline">The lowest number for the new timeline. Other servers may have used those below it.</param>
+    Task<int> PromoteAsync(CancellationToken cancellationToken, int leastTimeline = 0);
 
     /// <summary>
     /// Makes this server a standby of <paramref name="upstream"/>: writes primary_conninfo and standby.signal, reloads a standby that runs, starts

@@ -31,7 +31,7 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
         var hasLeader = state.Leader is { } leader && !IsKilled(leader, state);
         return hasLeader || state.IsSuspended || state.LastLeader?.MayBeReplacedBy(node.Self.Name) != true
             ? null
-            : new ElectionBallot(state) { RecordsAreOutdated = node.Records.IsOutdated };
+            : new ElectionBallot(state) { Holder = node.Self.Name, RecordsAreOutdated = node.Records.IsOutdated };
     }
 
     /// <summary>Collects the votes. True when this node has won and has all the WAL that it needs.</summary>

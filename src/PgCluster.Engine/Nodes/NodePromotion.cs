@@ -17,7 +17,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
         ElectionBallot ballot, StoreEntry? leaderKey, OperationDecision decided, PostgresStatus standby, EarlyLease lease,
         CancellationToken cancellationToken) =>
         CommitQuorum.IsStandby(standby) && await TakeLeaseAsync(
-            ballot, leaderKey, decided with { Timeline = standby.Timeline + 1 }, standby, WalPosition.Of(standby),
+            ballot, leaderKey, decided with { Timeline = LastLeader.NextTimeline(standby.Timeline, ballot.LastLeader) }, standby, WalPosition.Of(standby),
             ballot.State.Unchanged(StoreKeys.LeaderHeartbeat), lease, cancellationToken);
 
     /// <summary>Promotes a standby that the leader key already names. False when the lease could not be taken up.</summary>
@@ -82,7 +82,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
                 string.Create(CultureInfo.InvariantCulture, $"{other.Node} still leads; its lease ends {node.Config.Leader.Ttl.TotalSeconds:0.###} s after its agent's last word")) { Target = other.Node };
         }
 
-        var decided = running with { State = DecisionState.Promoted, Timeline = before.Timeline + 1 };
+        var decided = running with { State = DecisionState.Promoted, Timeline = LastLeader.NextTimeline(before.Timeline, ballot.LastLeader) };
         return await TakeLeaseAsync(
             ballot, ballot.State[StoreKeys.Leader], decided, before, CommitQuorum.IsStandby(current) ? WalPosition.Of(current) : null,
             new StoreCondition.CreateRevisionIs(operation.LockKey, operation.LockRevision), lease, cancellationToken)
@@ -117,7 +117,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
         int timeline;
         try
         {
-            timeline = await node.Server.Replication.PromoteAsync(node.Lease.Token);
+            timeline = await node.Server.Replication.PromoteAsync(node.Lease.Token, node.Lease.Timeline);
         }
         catch (PgClusterException e)
         {
