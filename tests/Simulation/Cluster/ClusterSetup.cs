@@ -1,0 +1,70 @@
+using PgCluster.Engine.Configuration;
+
+namespace PgCluster.Tests.Simulation.Cluster;
+
+/// <summary>The configuration of a run. Timeouts have the product's defaults.</summary>
+/// <param name="ManualList">synchronous_standby_names in mode manual, with <c>{0}</c> for a node's fellows; otherwise empty.</param>
+/// <param name="ListOnPrimaryOnly">True when the standbys' files lack that list, as Patroni leaves them.</param>
+/// <param name="Drift">How far a clock's rate may be from the true one.</param>
+internal sealed record ClusterSetup(ClusterConfig Config, string ManualList, bool ListOnPrimaryOnly, double Drift)
+{
+    /// <summary>True when the product promises that an automatic failover loses no commit.</summary>
+    public bool IsSynchronous => Config.Synchronous.Mode is SynchronousMode.Availability or SynchronousMode.Protection || ManualList != "";
+
+    public static ClusterSetup Choose(Dice dice)
+    {
+        var count = dice.Pick(2, 3, 3, 3, 3, 3, 4, 4, 5);
+        var standbys = count > 3 && dice.Chance(0.3) ? 2 : 1;
+        var barred = count > standbys + 1 && dice.Chance(0.15) ? count : 0;
+        NodeConfig[] nodes = [.. Enumerable.Range(1, count).Select(n => NodeOf($"pg{n}", dice.Between(0, 1), n == barred))];
+        var mode = dice.Pick(
+            SynchronousMode.Availability, SynchronousMode.Availability, SynchronousMode.Protection, SynchronousMode.Manual,
+            dice.Pick(SynchronousMode.Manual, SynchronousMode.Performance));
+        var config = new ClusterConfig
+        {
+            Name = "simulated",
+            Nodes = [.. nodes],
+            Poolers = [.. dice.Shuffle(nodes).Take(2).Select(n => new PoolerConfig { Name = n.Name, Host = n.Host, Node = n.Name, Keeper = n.Agent })],
+            Synchronous = new() { Mode = mode, Standbys = standbys, Method = dice.Chance(0.3) ? SynchronousMethod.First : SynchronousMethod.Any },
+            Leader = new() { Failsafe = dice.Chance(0.25) },
+            Failover = new()
+            {
+                Mode = dice.Chance(0.07) ? FailoverMode.Manual : FailoverMode.Automatic,
+                PrimaryCrash = dice.Chance(0.8) ? CrashPolicy.Automatic : dice.Pick(CrashPolicy.Failover, CrashPolicy.Restart),
+            },
+        };
+        var list = mode != SynchronousMode.Manual || dice.Chance(0.15) ? ""
+            : dice.Pick($"ANY {standbys} ({{0}})", $"FIRST {standbys} ({{0}})", $"ANY {standbys} (*)");
+        return new(config, list, list != "" && dice.Chance(0.15), dice.Chance(0.5) ? 0.02 : 0);
+    }
+
+    /// <summary>Names are written in capitals, which PostgreSQL ignores.</summary>
+    public string ListOf(NodeConfig node) => ListOnPrimaryOnly && node != Config.Nodes[0]
+        ? ""
+        : ManualList.Replace("{0}", string.Join(", ", Config.Nodes.Where(n => n != node).Select(n => n.Name.ToUpperInvariant())), StringComparison.Ordinal);
+
+    public override string ToString() => string.Join(", ", ((string[])
+    [
+        $"{Config.Nodes.Count} nodes",
+        $"synchronous.mode {Config.Synchronous.Mode}",
+        Config.Synchronous.Mode == SynchronousMode.Manual
+            ? $"list '{ListOf(Config.Nodes[0])}'{(ListOnPrimaryOnly ? " on the primary only" : "")}"
+            : $"{Config.Synchronous.Method} {Config.Synchronous.Standbys}",
+        $"failover.mode {Config.Failover.Mode}",
+        $"failover.primary_crash {Config.Failover.PrimaryCrash}",
+        Config.Leader.Failsafe ? "leader.failsafe" : "",
+        .. Config.Nodes.Where(n => n.NoFailover).Select(n => $"{n.Name} no_failover"),
+        $"poolers on {string.Join(" and ", Config.Poolers.Select(p => p.Name))}",
+        Drift > 0 ? "clocks drift" : "",
+    ]).Where(part => part != ""));
+
+    private static NodeConfig NodeOf(string name, int weight, bool noFailover) => new()
+    {
+        Name = name,
+        Host = name,
+        Agent = new(name, NodeConfig.UsualAgentPort),
+        Http = new(name, NodeConfig.UsualHttpPort),
+        Weight = weight,
+        NoFailover = noFailover,
+    };
+}

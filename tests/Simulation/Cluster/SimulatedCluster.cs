@@ -1,0 +1,123 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Store;
+using PgCluster.Engine.Topology;
+using PgCluster.Tests.Simulation.Etcd;
+using PgCluster.Tests.Simulation.Pooling;
+using PgCluster.Tests.Simulation.Postgres;
+
+namespace PgCluster.Tests.Simulation.Cluster;
+
+/// <summary>A cluster whose data directories exist and whose hosts are about to boot. The first node is the primary.</summary>
+internal sealed class SimulatedCluster
+{
+    private readonly Dictionary<string, Server> _servers = [];
+    private readonly Dictionary<string, Node> _nodes = [];
+
+    public SimulatedCluster(World world, ClusterSetup setup)
+    {
+        (World, Setup, Etcd, Operator) = (world, setup, new(world), new(this, world.AddHost("admin")));
+        Ledger = new(world, _servers.Values, setup.IsSynchronous);
+        var (wal, retry, timeout) = (WalRecord.First(), world.Dice.Pick(Ms(200), Seconds(5)), world.Dice.Pick(Seconds(10), Seconds(60)));
+        foreach (var node in Config.Nodes)
+        {
+            var server = _servers[node.Name] = new(world.AddHost(node.Name, setup.Drift), _servers, Ledger)
+            {
+                RetryInterval = retry,
+                ReplicationTimeout = timeout,
+            };
+            var upstream = node == Config.Nodes[0] ? null : Config.Nodes[0].Host;
+            server.Disk.Files = new()
+            {
+                Wal = wal,
+                Checkpoint = wal,
+                Signal = upstream is null ? Signal.None : Signal.Standby,
+                Configuration = new(setup.ListOf(node), upstream),
+            };
+            var pooler = Config.Poolers.FirstOrDefault(p => p.Node == node.Name);
+            _nodes[node.Name] = new(this, server, pooler is null ? null : new(server, Config, pooler, Etcd));
+        }
+
+        Nodes = [.. _nodes.Values];
+        Poolers = [.. Nodes.Select(n => n.Pooler).OfType<PoolerSite>()];
+        Etcd.Changed += OnStoreChanged;
+        world.Milestone += _ => WriteDirectly();
+    }
+
+    public World World { get; }
+
+    public ClusterSetup Setup { get; }
+
+    public ClusterConfig Config => Setup.Config;
+
+    public EtcdServer Etcd { get; }
+
+    public Operator Operator { get; }
+
+    public CommitLedger Ledger { get; }
+
+    public IReadOnlyList<Node> Nodes { get; }
+
+    public IReadOnlyList<PoolerSite> Poolers { get; }
+
+    /// <summary>The node that accepts writes; null when none does.</summary>
+    public Node? Primary => Nodes.FirstOrDefault(n => n.Server.AcceptsWrites);
+
+    public LastLeader? LastLeader => LastLeader.FromJson(Etcd.Get(StoreKeys.LastLeader)?.Value);
+
+    public Node this[string name] => _nodes[name];
+
+    public void Boot()
+    {
+        foreach (var node in Nodes)
+        {
+            node.Boot();
+        }
+
+        World.Outside.Serve(async () =>
+        {
+            while (true)
+            {
+                await World.Outside.After(World.Dice.Between(Ms(10), Seconds(1)));
+                WriteDirectly();
+            }
+        });
+    }
+
+    /// <summary>What keeps clients from being served; null when every pooler has had a commit through since that time.</summary>
+    public string? FindOutage(TimeSpan since) =>
+        Primary is null ? "there is no primary"
+        : Poolers.FirstOrDefault(p => p.Pooler?.IsPaused == true) is { } paused ? $"the pooler on {paused.Settings.Name} is paused"
+        : Poolers.FirstOrDefault(p => p.LastServed < since) is { } unserved ? $"no commit passes the pooler on {unserved.Settings.Name}"
+        : null;
+
+    /// <summary>The same, or a standby that does not stream from the primary.</summary>
+    public string? FindDamage(TimeSpan since) => FindOutage(since)
+        ?? (Primary is var primary && Nodes.FirstOrDefault(n => n != primary && n.Server.Postmaster?.Receiver.Upstream != primary!.Server) is { } lost
+            ? $"{lost.Name} does not stream from {primary!.Name}"
+            : null);
+
+    /// <summary>Clients on the servers' own hosts, whom neither a pooler nor a partition keeps from a deposed primary.</summary>
+    private void WriteDirectly()
+    {
+        foreach (var node in Nodes)
+        {
+            if (node.Server.AcceptsWrites)
+            {
+                node.Server.Postmaster!.Commit(_ => { });
+            }
+        }
+
+        Ledger.VerifyOneWriter();
+    }
+
+    private void OnStoreChanged(StoreEvent change)
+    {
+        var key = EtcdServer.KeyOf(change);
+        if (key is StoreKeys.Leader or StoreKeys.Operation or StoreKeys.Synchronous or StoreKeys.Suspended || key == Config.Etcd.PrimaryKey)
+        {
+            World.Trace?.Write("etcd", change.After is { } entry ? $"{key} = {entry.Value}" : $"{key} deleted");
+            World.Reached(_nodes.GetValueOrDefault(LeaderRecord.FromJson(Etcd.Get(StoreKeys.Leader)?.Value)?.Node ?? "")?.Host ?? Etcd.Host);
+        }
+    }
+}

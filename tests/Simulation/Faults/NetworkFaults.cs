@@ -1,0 +1,41 @@
+namespace PgCluster.Tests.Simulation.Faults;
+
+internal static class NetworkFaults
+{
+    public static IEnumerable<Fault> All =>
+    [
+        new("isolated", scene => CutOffAsync(scene, [.. NodesAndAdmin(scene), scene.Cluster.Etcd.Host])) { Outage = HostFaults.LeaseAndElection },
+        new("cut-from-etcd", scene => CutOffAsync(scene, [scene.Cluster.Etcd.Host])) { Outage = HostFaults.LeaseAndElection },
+        new("cut-from-nodes", scene => CutOffAsync(scene, NodesAndAdmin(scene))) { Outage = Seconds(20) },
+        new("cut-from-one", scene => CutOffAsync(scene, [scene.Dice.Pick([.. NodesAndAdmin(scene)])])),
+        new("partition", PartitionAsync),
+        new("slow-network", scene => scene.DuringAsync(
+            () => scene.Victim.Host.ExtraLatency = scene.Dice.Spread(Ms(10), Seconds(3)), () => scene.Victim.Host.ExtraLatency = TimeSpan.Zero)),
+        new("lost-answers", LoseAnswersAsync),
+    ];
+
+    private static Host[] NodesAndAdmin(Scene scene) => [.. scene.Others.Select(n => n.Host), scene.Cluster.Operator.Host];
+
+    private static Task CutOffAsync(Scene scene, Host[] others) => CutAsync(scene, [.. others.Select(other => (scene.Victim.Host, other))]);
+
+    /// <summary>Any links, so that two hosts may both reach a third and not each other.</summary>
+    private static Task PartitionAsync(Scene scene)
+    {
+        Host[] hosts = [scene.Victim.Host, .. NodesAndAdmin(scene), scene.Cluster.Etcd.Host];
+        var links = hosts.SelectMany((one, i) => hosts.Skip(i + 1).Select(other => (one, other)));
+        return CutAsync(scene, [.. links.Where(_ => scene.Dice.Chance(0.35))]);
+    }
+
+    private static Task CutAsync(Scene scene, List<(Host One, Host Other)> links)
+    {
+        scene.World.Trace?.Write("network", $"cut: {string.Join(", ", links.Select(l => $"{l.One.Name}-{l.Other.Name}"))}");
+        return scene.DuringAsync(
+            () => links.ForEach(l => scene.World.Network.Cut(l.One, l.Other)), () => links.ForEach(l => scene.World.Network.Heal(l.One, l.Other)));
+    }
+
+    private static Task LoseAnswersAsync(Scene scene)
+    {
+        var host = scene.Dice.Chance(0.2) ? scene.Cluster.Operator.Host : scene.Victim.Host;
+        return scene.DuringAsync(() => host.AnswerLoss = scene.Dice.Pick(0.1, 0.5, 1), () => host.AnswerLoss = 0);
+    }
+}

@@ -1,0 +1,93 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Failover;
+using PgCluster.Engine.Maintenance;
+using PgCluster.Engine.Restart;
+using PgCluster.Tests.Simulation.Cluster;
+using PgCluster.Tests.Simulation.Postgres;
+
+namespace PgCluster.Tests.Simulation.Faults;
+
+/// <summary>What a DBA does. None of it may lose a commit: no failover is given -AllowDataLoss.</summary>
+internal static class OperatorActions
+{
+    public static IEnumerable<Fault> All =>
+    [
+        new("planned-failover", FailOverAsync) { Outage = Seconds(3) },
+        new("forced-failover", scene => RunFailoverAsync(scene, new() { Force = true })) { Applies = IsAutomatic },
+        new("client-killed", KillClientAsync),
+        new("rolling-restart", scene => scene.Cluster.Operator.RunAsync(scope => new RestartOperation(scope, new()))),
+        new("new-primary-lost", LoseNewPrimaryAsync) { Outage = Seconds(45) },
+        new("started-by-hand", StartByHandAsync),
+        new("restarted-by-hand", RestartByHandAsync) { OnlyAlone = true, Outage = Seconds(8) },
+    ];
+
+    private static bool IsAutomatic(ClusterSetup setup) => setup.Config.Failover.Mode == FailoverMode.Automatic;
+
+    private static Task<OperationOutcome?> RunFailoverAsync(Scene scene, FailoverRequest request) =>
+        scene.Cluster.Operator.RunAsync(scope => FailoverOperation.For(scope, request));
+
+    private static async Task FailOverAsync(Scene scene)
+    {
+        var errors = scene.Cluster.Poolers.Sum(p => p.Errors);
+        var target = scene.Victim == scene.Cluster.Primary ? null : scene.Victim.Name;
+        var isStrict = scene.Cluster.Ledger.IsStrict;
+        scene.Cluster.Ledger.IsStrict |= scene.IsAlone;
+        var outcome = await RunFailoverAsync(scene, new() { Target = target });
+        scene.Cluster.Ledger.IsStrict = isStrict;
+        if (scene.IsAlone && (outcome is not (null or OperationOutcome.Succeeded) || scene.Cluster.Poolers.Sum(p => p.Errors) > errors))
+        {
+            scene.World.Fail($"a planned failover without faults has ended as {outcome}, or a client has had an error");
+        }
+    }
+
+    private static async Task KillClientAsync(Scene scene)
+    {
+        var failover = RunFailoverAsync(scene, new());
+        await scene.WaitAsync(Ms(50), Seconds(1.5));
+        scene.World.Trace?.Write("admin client", "killed");
+        scene.Cluster.Operator.KillClients();
+        await failover;
+    }
+
+    private static async Task LoseNewPrimaryAsync(Scene scene)
+    {
+        var (old, failover) = (scene.Cluster.Primary, RunFailoverAsync(scene, new()));
+        while (!failover.IsCompleted && (scene.Cluster.Primary ?? old) == old)
+        {
+            await scene.WaitAsync(Ms(1), Ms(50));
+        }
+
+        if (scene.Cluster.Primary is { } promoted && promoted != old)
+        {
+            await HostFaults.WhileOffAsync(promoted, scene.HoldAsync);
+        }
+
+        await failover;
+    }
+
+    /// <summary>Only with a signal file: nothing can keep another program from starting a primary whose host lost power.</summary>
+    private static Task StartByHandAsync(Scene scene)
+    {
+        if (scene.Victim is { Host.IsOn: true, Server: { Postmaster: null, Disk.Files: { Signal: not Signal.None, IsHalfRewound: false } } server })
+        {
+            server.Spawn();
+        }
+
+        return Task.CompletedTask;
+    }
+
+    /// <summary>pg_ctl restart in a suspended cluster, as the manual advises for work by hand.</summary>
+    private static async Task RestartByHandAsync(Scene scene)
+    {
+        var (admin, server) = (scene.Cluster.Operator, scene.Victim.Server);
+        await admin.RunAsync(async (scope, _) =>
+            await Suspension.BeginAsync(scope.Store, scope.Config, "dba", "work", Seconds(600), false, scope.Time, default) is not null);
+        await scene.WaitAsync(Seconds(2), Seconds(4));
+        server.Postmaster?.Shutdown();
+        await scene.World.UntilAsync(() => server.Postmaster is null, Seconds(60));
+        await scene.WaitAsync(Ms(10), Seconds(1));
+        _ = server.Postmaster ?? server.Spawn();
+        await scene.HoldAsync();
+        await admin.RunAsync(async (scope, _) => await Suspension.EndAsync(scope.Store, scope.Config, "dba", false, scope.Time, default) is null);
+    }
+}

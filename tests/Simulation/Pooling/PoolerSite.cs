@@ -1,0 +1,84 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Store;
+using PgCluster.Engine.Switchover;
+using PgCluster.Engine.Topology;
+using PgCluster.Tests.Simulation.Etcd;
+using PgCluster.Tests.Simulation.Postgres;
+
+namespace PgCluster.Tests.Simulation.Pooling;
+
+/// <summary>A host's PgBouncer with its configuration file, the real proxy beside it, and an application that commits through it.</summary>
+internal sealed class PoolerSite(Server local, ClusterConfig config, PoolerConfig settings, EtcdServer etcd) : IPoolerConfig
+{
+    private string _file = config.Nodes[0].Host;
+    private Pooler? _pooler;
+
+    public PoolerConfig Settings => settings;
+
+    public Pooler? Pooler => _pooler is { Process.IsAlive: true } ? _pooler : null;
+
+    /// <summary>When the latest acknowledged transaction was submitted.</summary>
+    public TimeSpan LastServed { get; private set; }
+
+    /// <summary>When the application last had a commit acknowledged.</summary>
+    public TimeSpan LastAcknowledged { get; private set; }
+
+    public int Errors { get; private set; }
+
+    private World World => local.World;
+
+    public void Boot()
+    {
+        var pooler = _pooler = new(local.Host.Spawn("pooler"), local.At, () => _file);
+        pooler.Process.Serve(() => WriteAsync(pooler));
+        StartProxy(local.Host.Spawn("proxy"));
+    }
+
+    public SimulatedConsole ConsoleFor(SimulatedProcess caller) => new(caller, () => Pooler);
+
+    Task IPoolerConfig.WriteAsync(PoolerTarget target, CancellationToken cancellationToken)
+    {
+        _file = target.Address.Host;
+        return Task.CompletedTask;
+    }
+
+    Task<string?> IPoolerConfig.ObjectionAsync(Redirect redirect, CancellationToken cancellationToken) => throw new NotSupportedException();
+
+    Task<string?> IPoolerConfig.MistakeAsync(
+        IReadOnlyCollection<PrimaryAddress> primaries, PoolerSetup? running, CancellationToken cancellationToken) =>
+        throw new NotSupportedException();
+
+    private void StartProxy(SimulatedProcess proxy)
+    {
+        var (store, time, options) = (new SimulatedStore(proxy, etcd, config.Etcd.Timeout), proxy.Clock, config.Proxy);
+        var report = new LeasedKey(
+            store, StoreKeys.Proxies + settings.Name, config.Agent.StateTtl, config.Agent.KeyRetryInterval, time, new ProcessLogger<LeasedKey>(proxy));
+        var follower = new PoolerFollower(
+            settings.Name, ConsoleFor(proxy), this, new() { PoolerTimeout = options.PoolerTimeout, RetryInterval = options.RetryInterval },
+            time, new ProcessLogger<PoolerFollower>(proxy))
+        {
+            Changed = report.Wake,
+        };
+        var keys = new PrimaryKeyStream(
+            store, [config.Etcd.PrimaryKey, StoreKeys.Redirect], options.PollInterval, options.GetTimeout, time, new ProcessLogger<PrimaryKeyStream>(proxy));
+        proxy.Serve(() => follower.RunAsync(keys.ReadAllAsync(default).AsWantedTargets(config.Etcd.PrimaryKey, default), default));
+        proxy.Serve(() => report.RunAsync(
+            () => new ProxyReport(settings.Name, follower.State.Revision, follower.State.Target?.Address.ToString(), follower.State.LastError, "").ToJson(),
+            default, default));
+    }
+
+    private async Task WriteAsync(Pooler pooler)
+    {
+        while (true)
+        {
+            await pooler.Process.After(World.Dice.Between(Ms(10), Ms(700)));
+            var submitted = World.Now;
+            pooler.Submit(isCommitted =>
+            {
+                Errors += isCommitted ? 0 : 1;
+                (LastServed, LastAcknowledged) = isCommitted ? (submitted, World.Now) : (LastServed, LastAcknowledged);
+            });
+        }
+    }
+}

@@ -1,0 +1,46 @@
+using System.Collections.Immutable;
+
+namespace PgCluster.Tests.Simulation.Postgres;
+
+/// <summary>The content of a data directory. <c>with { }</c> takes a snapshot.</summary>
+internal sealed record DataFiles
+{
+    public const string SystemIdentifier = "7000000000000000001";
+
+    /// <summary>The last record that is flushed.</summary>
+    public required WalRecord Wal { get; set; }
+
+    /// <summary>The checkpoint in pg_control.</summary>
+    public required WalRecord Checkpoint { get; set; }
+
+    public bool IsShutDown { get; set; } = true;
+
+    public bool IsNewBackup { get; set; }
+
+    public bool IsHalfRewound { get; set; }
+
+    public Signal Signal { get; set; }
+
+    /// <summary>The highest timeline that has a history file here.</summary>
+    public int KnownTimeline { get; set; } = 1;
+
+    public ServerConfiguration Configuration { get; set; } = new();
+
+    public ImmutableSortedSet<string> Slots { get; set; } = ImmutableSortedSet.Create<string>(StringComparer.Ordinal);
+}
+
+/// <summary>The signal file in a data directory.</summary>
+internal enum Signal
+{
+    None,
+    Standby,
+
+    /// <summary>The standby.signal that the agent writes for a former primary.</summary>
+    Deposed,
+
+    Recovery,
+}
+
+/// <param name="Upstream">The host in primary_conninfo; null when that is empty.</param>
+/// <param name="Slot">primary_slot_name.</param>
+internal sealed record ServerConfiguration(string SynchronousStandbyNames = "", string? Upstream = null, string Slot = "");

@@ -1,0 +1,64 @@
+using PgCluster.Engine.Nodes;
+
+namespace PgCluster.Tests.Simulation.Postgres;
+
+/// <summary>What a probe finds.</summary>
+internal static class ServerStatus
+{
+    private static readonly PostgresStatus Common = new()
+    {
+        State = NodeState.Running,
+        Data = DataDirectoryState.Cluster,
+        SystemIdentifier = DataFiles.SystemIdentifier,
+        ServerVersion = "15.8",
+    };
+
+    public static PostgresStatus OfRunning(Postmaster postmaster)
+    {
+        var (files, isPrimary, upstream) = (postmaster.Server.Files, postmaster.Phase == Phase.Primary, postmaster.Receiver.Upstream);
+        return Common with
+        {
+            State = isPrimary || upstream is not null ? NodeState.Running : NodeState.NotStreaming,
+            Role = isPrimary ? NodeRole.Primary : NodeRole.Standby,
+            PostmasterPid = postmaster.Pid,
+            Timeline = files.Wal.Timeline,
+            Lsn = files.Wal.End,
+            FlushLsn = isPrimary ? files.Wal.End : null,
+            ReplayLsn = isPrimary ? null : postmaster.Receiver.Replayed.End,
+            ReplayPaused = !isPrimary && postmaster.Receiver.IsPaused,
+            Restoring = files.Signal == Signal.Recovery,
+            UpstreamAddress = upstream is null ? null : $"{upstream.Name}:{Server.Port}",
+            UpstreamSlot = postmaster.Configuration.Slot,
+            SynchronousStandbyNames = postmaster.Configuration.SynchronousStandbyNames,
+            Standbys = postmaster.Senders.Describe(),
+            Slots = [.. files.Slots.Select(s => new ReplicationSlot(s, false, postmaster.Senders.Uses(s), false) { RestartLsn = files.Wal.End })],
+            DurabilityGaps = postmaster.Server.CommitsWait ? [] : [DurabilityGap.ServerCommit("local")],
+            Evidence = "answers",
+        };
+    }
+
+    /// <summary>For a server that is down or does not answer: what its files say.</summary>
+    public static PostgresStatus OfSilent(Server server)
+    {
+        if (server.Disk.Files is not { } files)
+        {
+            return new() { State = NodeState.Unknown, Data = DataDirectoryState.Empty, Evidence = "the data directory is empty" };
+        }
+
+        var (postmaster, isPrimary) = (server.Postmaster, files.Signal is Signal.None or Signal.Deposed);
+        return Common with
+        {
+            State = postmaster is null ? files.IsShutDown || files.IsNewBackup ? NodeState.Stopped : NodeState.Crashed
+                : postmaster.AcceptsConnections && files.Signal != Signal.Deposed ? NodeState.Unknown
+                : NodeState.Starting,
+            Role = isPrimary ? NodeRole.Primary : NodeRole.Standby,
+            PostmasterPid = postmaster?.Pid ?? 0,
+            ShuttingDown = postmaster?.Phase == Phase.Stopping,
+            Deposed = files.Signal == Signal.Deposed,
+            Restoring = files.Signal == Signal.Recovery,
+            Timeline = isPrimary ? files.Wal.Timeline : files.Checkpoint.Timeline,
+            Lsn = files.Checkpoint.Start,
+            Evidence = postmaster is null ? "no postmaster runs" : "the postmaster does not answer",
+        };
+    }
+}

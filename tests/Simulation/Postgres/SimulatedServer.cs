@@ -1,0 +1,65 @@
+using PgCluster.Engine.Archive;
+using PgCluster.Engine.Nodes;
+
+namespace PgCluster.Tests.Simulation.Postgres;
+
+/// <summary>The server's ports for one agent. They follow the steps of the real adapter, so that an agent can die between two.</summary>
+internal sealed class SimulatedServer : IPostgresServer, IDataDirectory
+{
+    private readonly ServerAccess _access;
+
+    public SimulatedServer(SimulatedProcess agent, Server server, TimeSpan connectTimeout)
+    {
+        _access = new(agent, server, connectTimeout);
+        var process = new ProcessPort(_access);
+        var (replication, upkeep) = (new ReplicationPort(_access, process), new UpkeepPorts(_access));
+        (Process, Replication, Settings, StandbySource) = (process, replication, replication, new StandbySourcePort(_access, process));
+        (Queries, Slots, Inspection, Archive) = (upkeep, upkeep, upkeep, upkeep);
+    }
+
+    public IServerProcess Process { get; }
+
+    public IServerQueries Queries { get; }
+
+    public IServerReplication Replication { get; }
+
+    public IServerSettings Settings { get; }
+
+    public IStandbySource StandbySource { get; }
+
+    public IServerSetup Setup => throw new NotSupportedException("A simulated cluster exists from the beginning.");
+
+    public IReplicationSlots Slots { get; }
+
+    public IServerInspection Inspection { get; }
+
+    public IWalArchive Archive { get; }
+
+    private Server Server => _access.Server;
+
+    public async Task<PostgresStatus> ProbeAsync(CancellationToken cancellationToken)
+    {
+        var answers = Server is { Postmaster: { } postmaster, Files.Signal: not Signal.Deposed }
+            && await _access.AnswersAsync(postmaster, cancellationToken);
+        var status = answers ? ServerStatus.OfRunning(Server.Postmaster!) : ServerStatus.OfSilent(Server);
+        await _access.Moment();
+        return status;
+    }
+
+    public bool WalReaches(int timeline, Lsn lsn) => Server.Disk.Files?.Wal.End >= lsn;
+
+    public async Task<string?> TryWriteAsync()
+    {
+        await Server.Disk.WriteAsync(_access.Caller);
+        return null;
+    }
+
+    public async Task<string?> TryMarkDeposedAsync()
+    {
+        await Server.Disk.WriteAsync(_access.Caller);
+        Server.MarkDeposed();
+        return null;
+    }
+
+    public ValueTask DisposeAsync() => default;
+}

@@ -1,0 +1,77 @@
+using PgCluster.Engine.Archive;
+using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.Switchover;
+
+namespace PgCluster.Tests.Simulation.Postgres;
+
+/// <summary>
+/// The ports that no failover depends on. The simulated server has physical slots, but never removes WAL, and has no archive, no
+/// logical slots and no long transactions.
+/// </summary>
+internal sealed class UpkeepPorts(ServerAccess access) : IServerQueries, IReplicationSlots, IServerInspection, IWalArchive
+{
+    public async Task CheckpointAsync(CancellationToken cancellationToken)
+    {
+        var postmaster = await access.ConnectAsync(cancellationToken);
+        var isDone = false;
+        postmaster.Later(access.Server.Takes(20, 500), () => postmaster.Flush(() =>
+        {
+            postmaster.Checkpoint();
+            isDone = true;
+        }));
+        await access.UntilAsync(postmaster, () => isDone, cancellationToken);
+    }
+
+    public async Task EnsureSlotsAsync(IReadOnlyCollection<string> nodes, CancellationToken cancellationToken)
+    {
+        var senders = (await access.ConnectAsync(cancellationToken)).Senders;
+        var files = access.Server.Files;
+        files.Slots = files.Slots.Except(files.Slots.Where(slot => !senders.Uses(slot))).Union(nodes.Select(SlotName.Of));
+    }
+
+    public Task<NodeInspection> InspectServerAsync(IReadOnlyList<UpstreamAddress> upstreams, CancellationToken cancellationToken) =>
+        AnswerAsync(
+            new NodeInspection(
+                access.Server.HasConfigurationError ? ["syntax error in postgresql.conf"] : [], null,
+                [.. upstreams.Select(u => new ConnectionTrial(u.Name, true, null))], []),
+            cancellationToken);
+
+    public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) =>
+        AnswerAsync(new UnloggedTables([], []), cancellationToken);
+
+    public Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken) =>
+        AnswerAsync<IReadOnlyList<PauseBlocker>>([], cancellationToken);
+
+    public Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) =>
+        AnswerAsync<IReadOnlyList<ClientSession>>([], cancellationToken);
+
+    public Task AdvanceSlotsAsync(IReadOnlyList<ReplicationSlot> primarySlots, CancellationToken cancellationToken) =>
+        AnswerAsync(true, cancellationToken);
+
+    public Task<bool> ChangeSlotAsync(SlotChange change, CancellationToken cancellationToken) => AnswerAsync(false, cancellationToken);
+
+    public Task<bool> SuspendRestoreCommandAsync(CancellationToken cancellationToken) => Task.FromResult(false);
+
+    public Task ResumeRestoreCommandAsync(TimeSpan hold, CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public void RecordArchivePosition(Lsn position) => throw new NotSupportedException();
+
+    public Task WatchInheritedWalAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
+
+    public Task<int> TerminateSessionsAsync(IReadOnlyList<int> pids, CancellationToken cancellationToken) => throw new NotSupportedException();
+
+    public Task<SourcePointer?> ReadPointerAsync(string database, CancellationToken cancellationToken) => throw new NotSupportedException();
+
+    public Task<bool> IsPrimaryAsync(string host, int port, CancellationToken cancellationToken) => throw new NotSupportedException();
+
+    public Task MarkLogicalSlotAsync(string slot, CancellationToken cancellationToken) => throw new NotSupportedException();
+
+    public Task<IReadOnlyList<string>> DropFormerSlotsAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
+
+    private async Task<T> AnswerAsync<T>(T answer, CancellationToken cancellationToken)
+    {
+        await access.ConnectAsync(cancellationToken);
+        return answer;
+    }
+}

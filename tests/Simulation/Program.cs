@@ -1,0 +1,62 @@
+using System.Diagnostics;
+using System.Globalization;
+
+namespace PgCluster.Tests.Simulation;
+
+internal static class Program
+{
+    private const string Usage = """
+        Usage:
+          run FIRST COUNT [FAILURES]   runs COUNT seeds from FIRST on, and stops after FAILURES have failed (default 1)
+          trace SEED                   runs one seed and prints its trace
+        """;
+
+    private static int Main(string[] args)
+    {
+        long[] numbers = [.. args.Skip(1).Select(a => long.TryParse(a, NumberStyles.None, CultureInfo.InvariantCulture, out var n) ? n : -1)];
+        switch (args.FirstOrDefault(), numbers)
+        {
+            case ("run", [>= 0 and var first, > 0 and var count]):
+                return Run(first, count, 1);
+            case ("run", [>= 0 and var first, > 0 and var count, > 0 and var failures]):
+                return Run(first, count, failures);
+            case ("trace", [>= 0 and var seed]):
+                return PrintTrace(seed) ? 0 : 1;
+            default:
+                Console.Error.WriteLine(Usage);
+                return 2;
+        }
+    }
+
+    private static int Run(long first, long count, long mostFailures)
+    {
+        var (clock, simulated, seed) = (Stopwatch.StartNew(), TimeSpan.Zero, first);
+        var (failures, commits, needOperator) = (0, 0L, 0);
+        for (; seed < first + count && failures < mostFailures; seed++)
+        {
+            var result = RunResult.Of(seed, traces: false);
+            (simulated, commits) = (simulated + result.Length, commits + result.Scenario.Commits);
+            needOperator += result.Scenario.NeedsOperator ? 1 : 0;
+            if (result.Failure is { } failure)
+            {
+                failures++;
+                _ = mostFailures == 1 && PrintTrace(seed);
+                Console.WriteLine($"seed {seed} failed: {failure.Split('\n')[0]} [{string.Join(", ", result.Scenario.Occurred)}]");
+            }
+        }
+
+        var cpu = Process.GetCurrentProcess().TotalProcessorTime;
+        Console.WriteLine(
+            $"{seed - first} seeds, {failures} failed, {needOperator} left to an operator; {commits} commits; "
+            + $"{simulated.TotalHours:0.0} simulated hours in {clock.Elapsed.TotalSeconds:0.0} s ({cpu.TotalSeconds:0.0} s of processor time)");
+        return failures == 0 ? 0 : 1;
+    }
+
+    private static bool PrintTrace(long seed)
+    {
+        var result = RunResult.Of(seed, traces: true);
+        Console.WriteLine(string.Join('\n', result.Trace));
+        Console.WriteLine($"seed {seed}, fingerprint {result.Fingerprint:x16}: {result.Failure ?? "passed"}");
+        return result.Failure is null;
+    }
+}

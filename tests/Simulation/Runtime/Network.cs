@@ -1,0 +1,60 @@
+namespace PgCluster.Tests.Simulation.Runtime;
+
+/// <summary>Messages between hosts. As with TCP, a message that meets a partition is delivered when the partition ends.</summary>
+internal sealed class Network(World world)
+{
+    private readonly List<(Host One, Host Other)> _cuts = [];
+    private readonly List<(Host From, int Boot, Host To, Action Arrive)> _held = [];
+
+    public bool Connects(Host from, Host to) => to.IsOn && !IsCut(from, to);
+
+    public void Cut(Host one, Host other) => _cuts.Add((one, other));
+
+    public void Heal(Host one, Host other)
+    {
+        _cuts.Remove((one, other));
+        var freed = _held.FindAll(m => !IsCut(m.From, m.To));
+        _held.RemoveAll(m => !IsCut(m.From, m.To));
+        var retransmission = world.Dice.Spread(Ms(1), Seconds(2));
+        foreach (var (from, _, to, arrive) in freed.Where(m => m.From.Boots == m.Boot))
+        {
+            world.Outside.Post(retransmission + Latency(from, to), arrive);
+        }
+    }
+
+    /// <summary>Runs <paramref name="arrive"/> outside any process. Messages may overtake each other.</summary>
+    public void Send(Host from, Host to, Action arrive)
+    {
+        if (!from.IsOn)
+        {
+            return;
+        }
+
+        if (IsCut(from, to))
+        {
+            _held.Add((from, from.Boots, to, arrive));
+        }
+        else
+        {
+            world.Outside.Post(Latency(from, to), arrive);
+        }
+    }
+
+    /// <summary>Runs <paramref name="arrive"/> in the receiving process.</summary>
+    public void Send(Host from, SimulatedProcess to, Action arrive)
+    {
+        if (from.IsOn && !IsCut(from, to.Host))
+        {
+            to.Post(Latency(from, to.Host), arrive);
+        }
+        else
+        {
+            Send(from, to.Host, () => to.Run(arrive));
+        }
+    }
+
+    public TimeSpan Latency(Host from, Host to) =>
+        from == to ? Ms(0.1) : world.Dice.Between(Ms(0.1), Ms(1.5) + from.ExtraLatency + to.ExtraLatency);
+
+    private bool IsCut(Host one, Host other) => _cuts.Count > 0 && (_cuts.Contains((one, other)) || _cuts.Contains((other, one)));
+}
