@@ -47,12 +47,9 @@ internal static class PlaygroundFiles
         "log_line_prefix = '%m [%p] %q%u@%d '",
         "lc_messages = 'C'"]);
 
-    /// <summary>
-    /// When a standby that is silent counts as gone. Pacemaker's resource agent lets commits go on without it then, and a primary that was cut off is to be stopped before that: it takes Pacemaker 10 s.
-    /// </summary>
-    private static string[] Timeouts(ClusterManager manager) => manager == ClusterManager.Native
-        ? ["wal_sender_timeout = 10s", "wal_receiver_timeout = 10s", "tcp_keepalives_idle = 5", "tcp_keepalives_interval = 1", "tcp_keepalives_count = 3"]
-        : ["wal_sender_timeout = 20s", "wal_receiver_timeout = 10s", "tcp_keepalives_idle = 14", "tcp_keepalives_interval = 2", "tcp_keepalives_count = 3"];
+    /// <summary>When a standby that is silent counts as gone.</summary>
+    private static string[] Timeouts(ClusterManager manager) => IPlaygroundHosts.For(manager)?.Timeouts
+        ?? ["wal_sender_timeout = 10s", "wal_receiver_timeout = 10s", "tcp_keepalives_idle = 5", "tcp_keepalives_interval = 1", "tcp_keepalives_count = 3"];
 
     /// <summary>
     /// The others, so that every node has its list ready for when it becomes the primary; empty when nobody waits, and where Pacemaker's resource agent keeps the list: it refuses a server
@@ -61,7 +58,9 @@ internal static class PlaygroundFiles
     internal static string SynchronousStandbys(PlaygroundState state, string server)
     {
         var others = state.Servers.Where(other => other.Name != server).Select(other => $"\"{other.Name}\"").ToList();
-        return state is { Synchronous: true, Manager: ClusterManager.Native } && others.Count > 0 ? $"ANY 1 ({string.Join(", ", others)})" : "";
+        return state.Synchronous && state.Manager.Has(ManagerCapability.ReplicationControl) && others.Count > 0
+            ? $"ANY 1 ({string.Join(", ", others)})"
+            : "";
     }
 
     /// <summary>PgBouncer's template: {{.Host}} and {{.Port}} are the primary's; after a switchover they and {{.Database}} are the other database's.</summary>

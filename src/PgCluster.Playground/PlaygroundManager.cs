@@ -3,8 +3,6 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Nodes;
-using PgCluster.Playground.Hosts;
-using PgCluster.Playground.Pacemaker;
 
 namespace PgCluster.Playground;
 
@@ -61,9 +59,9 @@ internal sealed class PlaygroundManager
         var programs = _findPrograms();
         var launcher = _makeLauncher(options);
         launcher.Validate();
-        if (options.Manager == ClusterManager.Pacemaker)
+        if (options.Hosts is { } hosts)
         {
-            await PacemakerPlayground.ValidateAsync(States(), _time, cancellationToken);
+            await hosts.ValidateAsync(States(), _time, cancellationToken);
         }
 
         _home.Prepare();
@@ -75,9 +73,8 @@ internal sealed class PlaygroundManager
         var steps = new Steps(progress);
         try
         {
-            await (options.Manager == ClusterManager.Pacemaker
-                ? PacemakerPlayground.BringUpAsync(run, launcher, options, steps, deadline.Token)
-                : BringUpAsync(run, launcher, WithHandoff(run, options.Settings), steps, deadline.Token));
+            await (options.Hosts?.BringUpAsync(run, launcher, options, steps, deadline.Token)
+                ?? BringUpAsync(run, launcher, WithHandoff(run, options.Settings), steps, deadline.Token));
             await run.SaveAsync(state => state with { Ready = true }, deadline.Token);
             return Describe(run.State);
         }
@@ -196,7 +193,7 @@ internal sealed class PlaygroundManager
         };
 
         // On hosts of their own all have the ports they have in production; the addresses come with the hosts.
-        var state = options.Manager == ClusterManager.Pacemaker ? empty : WithLoopback(empty);
+        var state = options.Hosts is null ? WithLoopback(empty) : empty;
 
         // Whoever finds a directory of that name finds it complete.
         var building = Path.Combine(_home.Root, ".new-" + state.Id);
@@ -325,18 +322,18 @@ internal sealed class PlaygroundManager
         var started = state.Processes
             .Select(process => new PlaygroundProcess(process.Name, PidOf(state, paths, process), process.LogFile))
             .ToList();
-        var onHosts = state.Manager == ClusterManager.Pacemaker ? new PacemakerPaths(paths) : null;
+        var found = state.Servers.ToDictionary(server => server.Name, server => ServerOf(state, paths, server.Name));
         var servers = state.Servers.Select(server => new PlaygroundServer(
             server.Name,
             PlaygroundAccess.ServerUri(state, server),
-            onHosts is null ? DataDirectoryProcesses.FindPostmaster(paths.Data(server.Name))?.Pid ?? 0 : PacemakerPlayground.PostmasterOf(paths, server.Name),
-            onHosts?.DataDirectory ?? paths.Data(server.Name),
+            found[server.Name].Pid,
+            found[server.Name].DataDirectory,
             PlaygroundFiles.Address(server.Host, server.AgentPort),
-            PlaygroundFiles.Url(state.Tls || onHosts is not null, server.Host, server.HttpPort))).ToList();
+            PlaygroundFiles.Url(state.Tls || IPlaygroundHosts.For(state.Manager) is not null, server.Host, server.HttpPort))).ToList();
         IReadOnlyList<PlaygroundProcess> processes =
         [
             .. started,
-            .. servers.Select(server => new PlaygroundProcess("postgres-" + server.Name, server.Pid, LogOf(state, paths, server.Name))),
+            .. servers.Select(server => new PlaygroundProcess("postgres-" + server.Name, server.Pid, found[server.Name].LogFile)),
         ];
         return new PlaygroundInfo
         {
@@ -360,7 +357,7 @@ internal sealed class PlaygroundManager
         var started = new ProcessIdentity(process.Pid, process.StartTicks);
         return state.BootId != BootId.Current ? 0
             : !started.IsRunning ? SuccessorOf(state, PidFileOf(state, paths, process.Name))
-            : state.Manager == ClusterManager.Pacemaker ? HostUnit.ProgramOf(started)?.Pid ?? 0 : started.Pid;
+            : IPlaygroundHosts.For(state.Manager)?.ProgramOf(started) ?? started.Pid;
     }
 
     private static string PidFileOf(PlaygroundState state, PlaygroundPaths paths, string process) =>
@@ -380,8 +377,9 @@ internal sealed class PlaygroundManager
         }
     }
 
-    private static string LogOf(PlaygroundState state, PlaygroundPaths paths, string server) =>
-        state.Manager == ClusterManager.Pacemaker ? new PacemakerPaths(paths).Log(server, PacemakerPaths.Server) : paths.ServerLog(server);
+    private static (int Pid, string DataDirectory, string LogFile) ServerOf(PlaygroundState state, PlaygroundPaths paths, string name) =>
+        IPlaygroundHosts.For(state.Manager)?.ServerOf(paths, name)
+        ?? (DataDirectoryProcesses.FindPostmaster(paths.Data(name))?.Pid ?? 0, paths.Data(name), paths.ServerLog(name));
 
     private static Exception Translate(Exception error, PlaygroundRun run, Steps steps, TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -399,7 +397,7 @@ internal sealed class PlaygroundManager
     /// <summary>The last words of every server and agent: one of them says why it hangs.</summary>
     private static string Tails(PlaygroundRun run) => string.Concat(
         run.State.Processes.Where(process => process.Name.StartsWith(AgentPrefix, StringComparison.Ordinal)).Select(process => (process.Name, process.LogFile))
-            .Concat(run.State.Servers.Select(server => ("postgres-" + server.Name, LogOf(run.State, run.Paths, server.Name))))
+            .Concat(run.State.Servers.Select(server => ("postgres-" + server.Name, ServerOf(run.State, run.Paths, server.Name).LogFile)))
             .Select(log => $"\n--- {log.Item1}:\n{LogTail.Read(log.Item2)}"));
 
     /// <summary>Remembers the step, for the error of one that does not end.</summary>

@@ -33,12 +33,14 @@ internal sealed record PlaygroundOptions
     public TimeSpan? ReadyTimeout { get; init; }
 
     /// <summary>What <see cref="EtcdMembers"/> comes to.</summary>
-    public int EtcdMemberCount => EtcdMembers ?? (Manager == ClusterManager.Pacemaker ? 3 : 1);
+    public int EtcdMemberCount => EtcdMembers ?? Hosts?.EtcdMembers ?? 1;
 
     /// <summary>That of another playground, whose poolers are to log in at this one; a new one when null.</summary>
     internal string? Password { get; init; }
 
-    internal TimeSpan Budget => ReadyTimeout ?? TimeSpan.FromMinutes(Manager == ClusterManager.Pacemaker ? 4 : 1);
+    internal TimeSpan Budget => ReadyTimeout ?? Hosts?.ReadyTimeout ?? TimeSpan.FromMinutes(1);
+
+    internal IPlaygroundHosts? Hosts => IPlaygroundHosts.For(Manager);
 
     /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>, <see cref="Reason.InvalidConfiguration"/>.</exception>
     internal void Validate()
@@ -54,11 +56,7 @@ internal sealed record PlaygroundOptions
             throw Invalid(nameof(EtcdMembers), $"A playground has 1, 3 or 5 members of etcd, not {EtcdMembers}: an even number survives no more failures than one less.");
         }
 
-        if (Manager == ClusterManager.Pacemaker)
-        {
-            ValidateForPacemaker();
-        }
-
+        Hosts?.Validate(this);
         if (ReadyTimeout <= TimeSpan.Zero)
         {
             throw Invalid(nameof(ReadyTimeout), "The time until a playground is ready has to be more than 0.");
@@ -70,23 +68,5 @@ internal sealed record PlaygroundOptions
         }
     }
 
-    private void ValidateForPacemaker()
-    {
-        if (Nodes < 3)
-        {
-            throw Invalid(nameof(Nodes), $"With Pacemaker a playground has 3 to 9 nodes, not {Nodes}: fewer have no quorum without one of them.");
-        }
-
-        if (EtcdMemberCount > Nodes)
-        {
-            throw Invalid(nameof(EtcdMembers), $"With Pacemaker the members of etcd run on the hosts of the servers: {EtcdMemberCount} of them do not fit on {Nodes} nodes.");
-        }
-
-        if (!Synchronous)
-        {
-            throw Invalid(nameof(Synchronous), "With Pacemaker every commit waits for a standby: its resource agent promotes only one that has all of them.");
-        }
-    }
-
-    private static PgClusterException Invalid(string option, string message) => new(Reason.InvalidArgument, message) { Target = option };
+    internal static PgClusterException Invalid(string option, string message) => new(Reason.InvalidArgument, message) { Target = option };
 }

@@ -1,7 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Playground.Pacemaker;
 
 namespace PgCluster.Playground;
 
@@ -19,10 +18,10 @@ internal sealed class PlaygroundRemoval(PlaygroundState state, BaseDirectory hom
 
     internal async Task RunAsync(IProgress<string>? progress, CancellationToken cancellationToken)
     {
-        if (state.Manager == ClusterManager.Pacemaker)
+        if (IPlaygroundHosts.For(state.Manager) is { } hosts)
         {
             progress?.Report("Switching the hosts off");
-            await PacemakerPlayground.RemoveHostsAsync(_paths, time, cancellationToken);
+            await hosts.RemoveHostsAsync(_paths, time, cancellationToken);
         }
 
         progress?.Report("Stopping agents, proxies and poolers");

@@ -4,8 +4,8 @@ using System.Net.Sockets;
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
+using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Health;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Adapters.Postgres;

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Access;
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Hosts;
 
 namespace PgCluster.Client.Hosts;
@@ -23,7 +23,7 @@ internal sealed record ClusterSetupRequest(string Name, IReadOnlyList<string> No
     {
         var error = Array.Find([Name, Database], name => !SshTarget.IsName(name) || name == "pgbouncer") is { } odd
                 ? $"'{odd}' cannot name a cluster or its database; expected up to 63 letters, digits, '.', '-' and '_', and not pgbouncer"
-            : AllowFrom.FirstOrDefault(network => PgcmAccess.NetworkOf(network) is null) is { } wrong
+            : AllowFrom.FirstOrDefault(network => HostPort.NetworkOf(network) is null) is { } wrong
                 ? $"'{wrong}' is not an address or a network; expected, for example, 10.0.0.0/24"
             : Nodes.Count < 3
                 ? $"the cluster has {Nodes.Count} hosts, and etcd needs three to survive the loss of one; add hosts, or set the cluster up by hand"

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Membership;
 
 namespace PgCluster.Engine.Access;
 
@@ -18,7 +17,7 @@ internal static class AccessCheckup
                     "name the certificates of the people and scripts who administer it in tls.operators, on every host");
         }
 
-        var elsewhere = config.Etcd.Endpoints.Where(endpoint => !NewServerAccess.IsLoopback(new Uri(endpoint).IdnHost)).ToList();
+        var elsewhere = config.Etcd.Endpoints.Where(endpoint => !HostPort.IsLoopback(new Uri(endpoint).IdnHost)).ToList();
         if (elsewhere.Find(endpoint => new Uri(endpoint).Scheme == Uri.UriSchemeHttp) is { } plain)
         {
             yield return new("StoreTls", CheckStatus.Warning, $"{(config.Etcd.User.Length > 0 ? "etcd's password goes" : "the cluster's decisions go")} to {plain} in clear text",
@@ -31,12 +30,12 @@ internal static class AccessCheckup
                 "let etcd ask who comes, and set etcd.user and etcd.password_file, or etcd.cert_file and etcd.key_file");
         }
 
-        if (config.Agent.PgcmClients.Count == 0 && config.Nodes.FirstOrDefault(n => n.Pgcm is { } pgcm && !NewServerAccess.IsLoopback(pgcm.Host)) is { } node)
+        if (config.Agent.PgcmClients.Count == 0 && config.Nodes.FirstOrDefault(n => n.Pgcm is { } pgcm && !HostPort.IsLoopback(pgcm.Host)) is { } node)
         {
             yield return new("PgcmClients", CheckStatus.Warning, $"whoever reaches {node.Pgcm} can pause the poolers", "name the hosts that run pgcm in agent.pgcm_clients");
         }
 
-        foreach (var pooler in config.Poolers.Where(p => p is { PasswordFile.Length: > 0, SocketDirectory: "", CaFile: "" } && p.Host != p.Keeper.Host && !NewServerAccess.IsLoopback(p.Host)))
+        foreach (var pooler in config.Poolers.Where(p => p is { PasswordFile.Length: > 0, SocketDirectory: "", CaFile: "" } && p.Host != p.Keeper.Host && !HostPort.IsLoopback(p.Host)))
         {
             yield return new("PoolerLogin", CheckStatus.Warning, $"whoever answers at {pooler.Host} can ask for the password of {pooler.Name}'s console", "set poolers.socket_directory or poolers.ca_file");
         }

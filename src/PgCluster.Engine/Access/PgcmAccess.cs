@@ -9,7 +9,7 @@ internal static class PgcmAccess
 {
     /// <summary>Whether it may call from there.</summary>
     public static bool Admits(AgentConfig config, IPAddress? address) =>
-        config.PgcmClients.Count == 0 || (address is not null && config.PgcmClients.Any(client => NetworkOf(client)?.Contains(address) == true));
+        config.PgcmClients.Count == 0 || (address is not null && config.PgcmClients.Any(client => HostPort.NetworkOf(client)?.Contains(address) == true));
 
     /// <summary>The cluster's lock, if it can be that client's: it writes no purpose into it, and we always do.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.LockLost"/>, <see cref="Reason.LockHeld"/>.</exception>
@@ -19,10 +19,4 @@ internal static class PgcmAccess
         { Holder.Purpose: "" } => held,
         _ => throw new PgClusterException(Reason.LockHeld, $"the cluster's lock is held for another operation ({held.Holder.Purpose}): wait for its end, and take the lock first"),
     };
-
-    /// <summary>Reads an address or a network; null when it is neither.</summary>
-    internal static IPNetwork? NetworkOf(string text) =>
-        IPNetwork.TryParse(text, out var network) ? network
-        : HostPort.IsHost(text) && IPAddress.TryParse(text, out var address) ? new IPNetwork(address, 8 * address.GetAddressBytes().Length)
-        : null;
 }

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Xml.XPath;
-using PgCluster.Engine.Access;
 
 namespace PgCluster.Engine.Configuration;
 
@@ -72,7 +71,7 @@ static class ConfigKinds
         name => name.Length is > 0 and < 64 && name.All(c => char.IsAsciiLetterLower(c) || char.IsAsciiDigit(c) || c == '_') && !name.StartsWith("pgcluster_", StringComparison.Ordinal));
 
     public static ConfigKind<ConfigList<string>> Networks { get; } = new NamesKind(
-        "addresses", "different IP addresses or networks such as [\"10.0.0.5\", \"10.0.1.0/24\"], or an empty array", text => PgcmAccess.NetworkOf(text) is not null);
+        "addresses", "different IP addresses or networks such as [\"10.0.0.5\", \"10.0.1.0/24\"], or an empty array", text => HostPort.NetworkOf(text) is not null);
 
     public static ConfigKind<bool> TrueOrFalse { get; } = new BooleanKind();
 

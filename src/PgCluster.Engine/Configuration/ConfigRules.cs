@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Net;
-using PgCluster.Engine.Membership;
 using PgCluster.Engine.Rejoin;
 
 namespace PgCluster.Engine.Configuration;
@@ -67,7 +66,7 @@ internal static class ConfigRules
 
     // Whoever overhears that password needs no operator's certificate. A file without operators may be older than this rule, and gets a warning.
     static IEnumerable<ConfigViolation> EtcdPasswordHidden(ClusterConfig config) => config.Tls.Operators.Count == 0 || config.Etcd.User.Length == 0 ? []
-        : config.Etcd.Endpoints.Where(endpoint => new Uri(endpoint) is { Scheme: "http" } uri && !NewServerAccess.IsLoopback(uri.IdnHost)).Select(endpoint =>
+        : config.Etcd.Endpoints.Where(endpoint => new Uri(endpoint) is { Scheme: "http" } uri && !HostPort.IsLoopback(uri.IdnHost)).Select(endpoint =>
             new ConfigViolation(["etcd.endpoints", "etcd.user"], $"etcd's password would go to {endpoint} in clear text; expected https:// where tls.operators is set"));
 
     static IEnumerable<ConfigViolation> Unique(string section, IEnumerable<string> names)

@@ -56,6 +56,15 @@ internal sealed record HostPort(string Host, int Port)
     /// <param name="port">The number to look at.</param>
     public static bool IsPort(long port) => port is >= 1 and <= 65535;
 
+    /// <summary>True for a host that only this machine can reach.</summary>
+    public static bool IsLoopback(string host) => host == "localhost" || (IPAddress.TryParse(host, out var address) && IPAddress.IsLoopback(address));
+
+    /// <summary>Reads an address or a network; null when it is neither.</summary>
+    public static IPNetwork? NetworkOf(string text) =>
+        IPNetwork.TryParse(text, out var network) ? network
+        : IsHost(text) && IPAddress.TryParse(text, out var address) ? new IPNetwork(address, 8 * address.GetAddressBytes().Length)
+        : null;
+
     public override string ToString() =>
         string.Create(CultureInfo.InvariantCulture, $"{(Host.Contains(':', StringComparison.Ordinal) ? $"[{Host}]" : Host)}:{Port}");
 

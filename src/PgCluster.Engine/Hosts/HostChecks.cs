@@ -1,5 +1,5 @@
 using System.Globalization;
-using PgCluster.Engine.Membership;
+using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Engine.Hosts;
 
@@ -49,7 +49,7 @@ internal static class HostChecks
 
     public static IEnumerable<PreflightCheck> Run(HostSurvey host, HostNeeds needs)
     {
-        if (NewServerAccess.IsLoopback(host.Address))
+        if (HostPort.IsLoopback(host.Address))
         {
             yield return new("HostAddress", CheckStatus.Failed, $"ssh arrives at {host.Name} on the loopback address {host.Address}",
                 $"give the address that the other nodes reach: {host.Name}=ADDRESS", Reason.InvalidArgument);

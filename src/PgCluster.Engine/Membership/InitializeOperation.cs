@@ -187,7 +187,7 @@ internal sealed class InitializeOperation(ClusterScope cluster, InitializeReques
         return $"{Primary.Name} leads, and {wanted} is published";
     }
 
-    /// <summary>The agents do the work (<see cref="AdoptedSlots"/>), and finish it even if this step does not.</summary>
+    /// <summary>The agents do the work (<see cref="FormerSlotRule"/>), and finish it even if this step does not.</summary>
     private async Task<string> ReplaceSlotsAsync(CancellationToken cancellationToken)
     {
         var began = Time.GetTimestamp();

@@ -91,7 +91,7 @@ internal static class NewClusterChecks
 
     private static IEnumerable<PreflightCheck> Access(ClusterConfig config)
     {
-        var remote = config.Nodes.Where(n => !NewServerAccess.IsLoopback(n.Host)).Select(n => n.Name).ToArray();
+        var remote = config.Nodes.Where(n => !HostPort.IsLoopback(n.Host)).Select(n => n.Name).ToArray();
         yield return NewServerAccess.HasPasswords(config)
             ? new("Passwords", CheckStatus.Passed, $"{config.Postgres.User} and {config.Postgres.ReplicationUser} get the passwords of {config.Postgres.PasswordFile} on the node; SCRAM over the network")
             : remote.Length > 0

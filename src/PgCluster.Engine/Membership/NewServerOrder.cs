@@ -1,5 +1,4 @@
 using System.Net;
-using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Synchronous;
 
@@ -30,7 +29,7 @@ internal sealed record NewServerOrder(string Operation, string Locale, string En
             $"port = {Text(node.Port)}",
 
             // The copies take these lines over, each on a host of its own: an address of this one would be wrong there.
-            $"listen_addresses = '{(NewServerAccess.IsLoopback(node.Host) ? node.Host : "*")}'",
+            $"listen_addresses = '{(HostPort.IsLoopback(node.Host) ? node.Host : "*")}'",
             "wal_level = replica",
             "hot_standby = on",
             "wal_log_hints = on",
@@ -75,7 +74,7 @@ internal static class NewServerAccess
 
     /// <summary>The lines for postgres.allow_from, which PgBouncer reads in the same way.</summary>
     public static IEnumerable<string> OfApplications(ClusterConfig config, bool tls) =>
-        config.Postgres.AllowFrom.Select(network => $"{(tls ? "hostssl" : "host")} all all {PgcmAccess.NetworkOf(network)} scram-sha-256");
+        config.Postgres.AllowFrom.Select(network => $"{(tls ? "hostssl" : "host")} all all {HostPort.NetworkOf(network)} scram-sha-256");
 
     /// <summary>The lines that admit the agent and the standby of a host, for a pg_hba.conf that exists already.</summary>
     public static IEnumerable<string> OfMember(PostgresConfig config, string host) =>
@@ -86,9 +85,6 @@ internal static class NewServerAccess
 
     /// <summary>The line that admits the pooler of a host there.</summary>
     public static string OfPooler(string host) => $"host all all {Address(host)} scram-sha-256";
-
-    /// <summary>True for a host that only this machine can reach.</summary>
-    public static bool IsLoopback(string host) => host == "localhost" || (IPAddress.TryParse(host, out var address) && IPAddress.IsLoopback(address));
 
     /// <summary>Its lines.</summary>
     public static IReadOnlyList<string> Of(ClusterConfig config)

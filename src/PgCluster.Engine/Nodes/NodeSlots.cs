@@ -1,11 +1,10 @@
 using PgCluster.Engine.Archive;
-using PgCluster.Engine.Membership;
 using PgCluster.Engine.Rejoin;
 
 namespace PgCluster.Engine.Nodes;
 
 /// <summary>
-/// Applies the rules for replication slots to the node's server: <see cref="SlotRule"/>, <see cref="AdoptedSlots"/>,
+/// Applies the rules for replication slots to the node's server: <see cref="SlotRule"/>, <see cref="FormerSlotRule"/>,
 /// <see cref="ExternalSlots"/>, <see cref="SlotHorizon"/> and <see cref="LogicalSlots"/>.
 /// </summary>
 internal sealed class NodeSlots
@@ -57,7 +56,7 @@ internal sealed class NodeSlots
         CancellationToken cancellationToken)
     {
         var (config, self) = (_node.Config, _node.Self.Name);
-        var former = AdoptedSlots.Pending(_node.Cluster, _node.Time.GetUtcNow());
+        var former = FormerSlotRule.Pending(_node.Cluster, _node.Time.GetUtcNow());
         if (SlotRule.Differ(server, kept))
         {
             yield return () => _node.Server.Slots.EnsureSlotsAsync(kept, cancellationToken);
@@ -69,14 +68,14 @@ internal sealed class NodeSlots
             yield return () => _node.Server.Slots.AdvanceSlotsAsync(targets, cancellationToken);
         }
 
-        if (leaderSlots is not null && AdoptedSlots.MustMove(former, self, server, leaderSlots))
+        if (leaderSlots is not null && FormerSlotRule.MustMove(former, self, server, leaderSlots))
         {
             yield return () => MoveAsync(server.UpstreamSlot!, cancellationToken);
         }
 
         SlotChange[] changes =
         [
-            .. AdoptedSlots.Changes(former, self, server, leaderSlots),
+            .. FormerSlotRule.Changes(former, self, server, leaderSlots),
             .. ExternalSlots.Changes(config.Rejoin, server, leaderSlots),
             .. leaderSlots is null ? SlotRule.Bypassed(config, server) : [],
             .. SlotHorizon.Changes(config.Rejoin, server, slot => _node.Time.GetElapsedTime(_idleSince[slot])),

@@ -1,5 +1,4 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Membership;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Switchover;
@@ -49,7 +48,7 @@ internal static class RouteRule
         }
 
         // A tunnel or a local server on the client's host. Each pooler resolves the address on its own host.
-        if (!inCluster && NewServerAccess.IsLoopback(wanted.Host)
+        if (!inCluster && HostPort.IsLoopback(wanted.Host)
             && config.Nodes.FirstOrDefault(n => n.Port == wanted.Port && config.Poolers.Any(p => p.Node == n.Name)) is { } beside)
         {
             throw Refusal(

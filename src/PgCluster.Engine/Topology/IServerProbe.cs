@@ -1,5 +1,5 @@
+using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Health;
 
 namespace PgCluster.Engine.Topology;
 

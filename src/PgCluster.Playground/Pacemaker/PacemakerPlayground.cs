@@ -1,23 +1,59 @@
+using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Playground.Hosts;
 
 namespace PgCluster.Playground.Pacemaker;
 
 /// <summary>A playground whose servers have hosts of their own, with Pacemaker on them.</summary>
-internal static class PacemakerPlayground
+internal sealed class PacemakerPlayground : IPlaygroundHosts
 {
     private const string HostsName = "hosts";
 
     private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(250);
 
+    public int EtcdMembers => 3;
+
+    public TimeSpan ReadyTimeout => TimeSpan.FromMinutes(4);
+
+    // The resource agent lets commits continue without a lost standby. Before that, Pacemaker needs 10 s to stop an isolated primary.
+    public string[] Timeouts =>
+        ["wal_sender_timeout = 20s", "wal_receiver_timeout = 10s", "tcp_keepalives_idle = 14", "tcp_keepalives_interval = 2", "tcp_keepalives_count = 3"];
+
+    public void Validate(PlaygroundOptions options)
+    {
+        if (options.Nodes < 3)
+        {
+            throw PlaygroundOptions.Invalid(
+                nameof(options.Nodes), $"With Pacemaker a playground has 3 to 9 nodes, not {options.Nodes}: fewer have no quorum without one of them.");
+        }
+
+        if (options.EtcdMemberCount > options.Nodes)
+        {
+            throw PlaygroundOptions.Invalid(
+                nameof(options.EtcdMembers), $"With Pacemaker the members of etcd run on the hosts of the servers: {options.EtcdMemberCount} of them do not fit on {options.Nodes} nodes.");
+        }
+
+        if (!options.Synchronous)
+        {
+            throw PlaygroundOptions.Invalid(
+                nameof(options.Synchronous), "With Pacemaker every commit waits for a standby: its resource agent promotes only one that has all of them.");
+        }
+    }
+
+    public (int Pid, string DataDirectory, string LogFile) ServerOf(PlaygroundPaths paths, string host)
+    {
+        var onHosts = new PacemakerPaths(paths);
+        return (PostmasterOf(paths, host), onHosts.DataDirectory, onHosts.Log(host, PacemakerPaths.Server));
+    }
+
+    public int ProgramOf(ProcessIdentity unit) => HostUnit.ProgramOf(unit)?.Pid ?? 0;
+
     /// <summary>Directory of the hosts.</summary>
     internal static string HostsOf(PlaygroundPaths paths) => paths.Of(HostsName);
 
-    /// <summary>Says no before anything is made.</summary>
-    /// <param name="others">The playgrounds there are.</param>
     /// <exception cref="PgClusterException"><see cref="Reason.NotSupportedHere"/>, <see cref="Reason.AccessDenied"/>, <see cref="Reason.MissingProgram"/>;
     /// <see cref="Reason.InvalidArgument"/> when there is one already, or the network of its hosts is taken.</exception>
-    internal static async Task ValidateAsync(IEnumerable<PlaygroundState> others, TimeProvider time, CancellationToken cancellationToken)
+    public async Task ValidateAsync(IEnumerable<PlaygroundState> others, TimeProvider time, CancellationToken cancellationToken)
     {
         PacemakerPrograms.Check();
         if (others.FirstOrDefault(other => other.Manager == ClusterManager.Pacemaker) is { } other)
@@ -29,8 +65,7 @@ internal static class PacemakerPlayground
         await HostNetwork.ThrowIfTakenAsync(time, cancellationToken);
     }
 
-    /// <summary>Makes it; it serves when this returns.</summary>
-    internal static async Task BringUpAsync(
+    public async Task BringUpAsync(
         PlaygroundRun run, IPlaygroundLauncher launcher, PlaygroundOptions options, IProgress<string> progress, CancellationToken cancellationToken)
     {
         var network = await HostNetwork.CreateAsync(
@@ -98,9 +133,7 @@ internal static class PacemakerPlayground
             : null;
     }
 
-    /// <summary>Ends everything on the hosts and takes them away.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/>.</exception>
-    internal static async Task RemoveHostsAsync(PlaygroundPaths paths, TimeProvider time, CancellationToken cancellationToken)
+    public async Task RemoveHostsAsync(PlaygroundPaths paths, TimeProvider time, CancellationToken cancellationToken)
     {
         var root = HostsOf(paths);
         if (HostNetworkState.TryRead(root) is { } state)
@@ -115,7 +148,7 @@ internal static class PacemakerPlayground
     }
 
     /// <summary>Process id of a host's postmaster; 0 when there is none.</summary>
-    internal static int PostmasterOf(PlaygroundPaths paths, string host) =>
+    private static int PostmasterOf(PlaygroundPaths paths, string host) =>
         HostNetworkState.TryRead(HostsOf(paths)) is { IsOfThisBoot: true } state
             && state.Inits.FirstOrDefault(init => init.Name == host) is { Identity.IsRunning: true } first
             && HostProcesses.NamespaceOf(first.Pid) is { } space

@@ -11,10 +11,11 @@ public sealed partial class ClusterManagerTests
     // Beside the managers' own folders, only these paths below src/ may name a manager.
     static readonly string[] Exceptions =
     [
-        // They choose by cluster.manager: the capabilities, the client's implementation and the agent's.
+        // They choose by cluster.manager: the capabilities, and the implementation for a client, an agent and a playground.
         "PgCluster.Engine/Configuration/ManagerCapability.cs",
         "PgCluster.Client/ClusterManagers.cs",
         "PgCluster.Agent/Hosting/SuperviseHost.cs",
+        "PgCluster.Playground/IPlaygroundHosts.cs",
 
         // The configuration: the option with its default, the section [pacemaker], and pgsql-cluster-manager's files.
         "PgCluster.Model/ClusterSummary.cs",
@@ -26,10 +27,8 @@ public sealed partial class ClusterManagerTests
         // A property of a stored record.
         "PgCluster.Engine/Nodes/NodeReport.cs",
 
-        // A playground installs the manager that its user names.
-        "PgCluster.Playground/",
+        // The default and the help of the flag --manager.
         "PgCluster.Agent/Commands/PlaygroundCommand.cs",
-        "PgCluster.Cmdlets/Commands/NewPgPlaygroundCommand.cs",
     ];
 
     [Fact]

@@ -1,4 +1,5 @@
 using System.Net;
+using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Topology;

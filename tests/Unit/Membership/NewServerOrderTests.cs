@@ -59,7 +59,7 @@ public sealed class NewServerOrderTests
     [InlineData("localhost", true)]
     [InlineData("10.0.0.1", false)]
     [InlineData("pg01", false)]
-    public void Loopback_is_known(string host, bool isLoopback) => Assert.Equal(isLoopback, NewServerAccess.IsLoopback(host));
+    public void Loopback_is_known(string host, bool isLoopback) => Assert.Equal(isLoopback, HostPort.IsLoopback(host));
 
     [Theory]
     [InlineData("10.0.0.1", 2, "listen_addresses = '*'", "max_wal_senders = 10")]

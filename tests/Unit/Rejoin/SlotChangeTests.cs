@@ -87,7 +87,7 @@ public sealed class SlotChangeTests
         {
             Standbys = [new ReplicationPeer("pg02", "streaming", SyncState.Async, null, new Lsn(300), null)],
         };
-        Assert.Equal(isDropped, AdoptedSlots.Changes([new FormerSlot("old", "pg02")], "pg01", primary, null).Any());
+        Assert.Equal(isDropped, FormerSlotRule.Changes([new FormerSlot("old", "pg02")], "pg01", primary, null).Any());
     }
 
     [Fact]
@@ -95,11 +95,11 @@ public sealed class SlotChangeTests
     {
         var adopted = DateTimeOffset.UnixEpoch;
         var cluster = ClusterIdentity.FromJson(new ClusterIdentity("7", "c", adopted, "me") { FormerSlots = [new("old", "pg02")] }.ToJson());
-        var (former, standby) = (AdoptedSlots.Pending(cluster, adopted.AddHours(23)), Server(NodeRole.Standby, Slot("old", 100)));
+        var (former, standby) = (FormerSlotRule.Pending(cluster, adopted.AddHours(23)), Server(NodeRole.Standby, Slot("old", 100)));
 
-        Assert.Empty(AdoptedSlots.Changes(former, "pg03", standby, [Slot("old", 100)]));
-        Assert.Equal([new SlotChange.Drop("old")], AdoptedSlots.Changes(former, "pg03", standby, []));
-        Assert.Empty(AdoptedSlots.Pending(cluster, adopted.AddHours(25)));
+        Assert.Empty(FormerSlotRule.Changes(former, "pg03", standby, [Slot("old", 100)]));
+        Assert.Equal([new SlotChange.Drop("old")], FormerSlotRule.Changes(former, "pg03", standby, []));
+        Assert.Empty(FormerSlotRule.Pending(cluster, adopted.AddHours(25)));
     }
 
     private static PostgresStatus Server(NodeRole role, params ReplicationSlot[] slots) =>

@@ -1,0 +1,45 @@
+using PgCluster.Adapters.Process;
+using PgCluster.Playground.Pacemaker;
+
+namespace PgCluster.Playground;
+
+/// <summary>A playground whose cluster manager needs a host for each server.</summary>
+internal interface IPlaygroundHosts
+{
+    int EtcdMembers { get; }
+
+    TimeSpan ReadyTimeout { get; }
+
+    /// <summary>The lines of postgresql.conf that say when a silent standby counts as lost.</summary>
+    string[] Timeouts { get; }
+
+    /// <summary>The hosts that a manager needs; null when all processes run on loopback.</summary>
+    static IPlaygroundHosts? For(ClusterManager manager) => manager switch
+    {
+        ClusterManager.Native => null,
+        ClusterManager.Pacemaker => new PacemakerPlayground(),
+        _ => throw new PgClusterException(Reason.InvalidArgument, $"There is no playground for the manager {manager}."),
+    };
+
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>.</exception>
+    void Validate(PlaygroundOptions options);
+
+    /// <summary>Checks this machine before anything is created.</summary>
+    /// <param name="others">The existing playgrounds.</param>
+    Task ValidateAsync(IEnumerable<PlaygroundState> others, TimeProvider time, CancellationToken cancellationToken);
+
+    /// <summary>Creates the playground, and returns when it serves.</summary>
+    Task BringUpAsync(
+        PlaygroundRun run, IPlaygroundLauncher launcher, PlaygroundOptions options, IProgress<string> progress,
+        CancellationToken cancellationToken);
+
+    /// <summary>Terminates everything on the hosts and removes them.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/>.</exception>
+    Task RemoveHostsAsync(PlaygroundPaths paths, TimeProvider time, CancellationToken cancellationToken);
+
+    /// <summary>The server of a host. Its process id is 0 when no postmaster runs.</summary>
+    (int Pid, string DataDirectory, string LogFile) ServerOf(PlaygroundPaths paths, string host);
+
+    /// <summary>The process id of the program that a started unit runs; 0 when there is none.</summary>
+    int ProgramOf(ProcessIdentity unit);
+}
