@@ -60,7 +60,7 @@ public sealed record ConnectionTag
 
         if (!IsType(Type))
         {
-            throw Wrong($"invalid connection type: {Type}");
+            throw Wrong(WrongType(Type.ToString()));
         }
 
         var room = Math.Min(MaxVersion, MaxLength - SuffixLength - product.Length - 1);
@@ -81,7 +81,7 @@ public sealed record ConnectionTag
         error = "";
         if (!name.StartsWith(product + " ", StringComparison.Ordinal))
         {
-            error = $"missing '{product}' prefix";
+            error = $"it does not begin with '{product}' and a space";
             return null;
         }
 
@@ -89,19 +89,19 @@ public sealed record ConnectionTag
         var segments = words[^1].Split(':');
         if (words.Length != 2 || words[0].Length == 0 || segments.Length != 3)
         {
-            error = "incorrect number of segments";
+            error = $"it does not have the form '{product} VERSION SWO:TYPE:ID'";
             return null;
         }
 
         if (segments[0] != "SWO")
         {
-            error = "missing 'SWO' suffix";
+            error = $"its last word begins with '{segments[0]}:' instead of 'SWO:'";
             return null;
         }
 
         if (segments[1] is not [var type] || !IsType(type))
         {
-            error = $"invalid connection type: {segments[1]}";
+            error = WrongType(segments[1]);
             return null;
         }
 
@@ -109,7 +109,7 @@ public sealed record ConnectionTag
         if (!Base64Url.IsValid(segments[2], out var length) || length != IdBytes || segments[2].Contains('=', StringComparison.Ordinal)
             || !Base64Url.TryDecodeFromChars(segments[2], id, out _))
         {
-            error = Invariant($"invalid ID: not {IdBytes} bytes of base64");
+            error = Invariant($"the id is not {IdBytes} bytes in unpadded base64url");
             return null;
         }
 
@@ -117,6 +117,8 @@ public sealed record ConnectionTag
     }
 
     private static bool IsType(char type) => type is >= NodeOnCurrent and <= ApplicationOnNext;
+
+    private static string WrongType(string type) => $"the type '{type}' is not a letter from {NodeOnCurrent} to {ApplicationOnNext}";
 
     private static bool IsWord(string text) => text.All(c => c is > ' ' and <= '~');
 

@@ -14,7 +14,7 @@ public sealed class ConnectionTagTests
         Assert.Equal(
             "GoAlert v0.31.0 SWO:A:EREREREREREREREREREREQ", (tag with { Id = Guid.Parse("11111111-1111-1111-1111-111111111111") }).Format("GoAlert"));
         Assert.Contains(
-            "invalid connection type", Assert.Throws<PgClusterException>(() => (tag with { Type = '0' }).Format()).Message, StringComparison.Ordinal);
+            "the type '0' is not a letter from A to D", Assert.Throws<PgClusterException>(() => (tag with { Type = '0' }).Format()).Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -43,20 +43,20 @@ public sealed class ConnectionTagTests
     }
 
     [Theory]
-    [InlineData("", "missing 'PgCluster' prefix")]
-    [InlineData("GoAlert v1 SWO:A:AAAAAAAAAAAAAAAAAAAAAA", "missing 'PgCluster' prefix")]
-    [InlineData("PgClusterv1 SWO:A:AAAAAAAAAAAAAAAAAAAAAA", "missing 'PgCluster' prefix")]
-    [InlineData("PgCluster v1", "incorrect number of segments")]
-    [InlineData("PgCluster v1 SWO:A", "incorrect number of segments")]
-    [InlineData("PgCluster v1 x SWO:A:AAAAAAAAAAAAAAAAAAAAAA", "incorrect number of segments")]
-    [InlineData("PgCluster  SWO:A:AAAAAAAAAAAAAAAAAAAAAA", "incorrect number of segments")]
-    [InlineData("PgCluster v1 SWX:A:AAAAAAAAAAAAAAAAAAAAAA", "missing 'SWO' suffix")]
-    [InlineData("PgCluster v1 SWO:E:AAAAAAAAAAAAAAAAAAAAAA", "invalid connection type: E")]
-    [InlineData("PgCluster v1 SWO::AAAAAAAAAAAAAAAAAAAAAA", "invalid connection type: ")]
-    [InlineData("PgCluster v1 SWO:AB:AAAAAAAAAAAAAAAAAAAAAA", "invalid connection type: AB")]
-    [InlineData("PgCluster v1 SWO:A:AAAA", "invalid ID")]
-    [InlineData("PgCluster v1 SWO:A:", "invalid ID")]
-    [InlineData("PgCluster v1 SWO:A:AAAAAAAAAAAAAAAAAAAA!!", "invalid ID")]
+    [InlineData("", "it does not begin with 'PgCluster'")]
+    [InlineData("GoAlert v1 SWO:A:AAAAAAAAAAAAAAAAAAAAAA", "it does not begin with 'PgCluster'")]
+    [InlineData("PgClusterv1 SWO:A:AAAAAAAAAAAAAAAAAAAAAA", "it does not begin with 'PgCluster'")]
+    [InlineData("PgCluster v1", "it does not have the form")]
+    [InlineData("PgCluster v1 SWO:A", "it does not have the form")]
+    [InlineData("PgCluster v1 x SWO:A:AAAAAAAAAAAAAAAAAAAAAA", "it does not have the form")]
+    [InlineData("PgCluster  SWO:A:AAAAAAAAAAAAAAAAAAAAAA", "it does not have the form")]
+    [InlineData("PgCluster v1 SWX:A:AAAAAAAAAAAAAAAAAAAAAA", "its last word begins with 'SWX:'")]
+    [InlineData("PgCluster v1 SWO:E:AAAAAAAAAAAAAAAAAAAAAA", "the type 'E' is not")]
+    [InlineData("PgCluster v1 SWO::AAAAAAAAAAAAAAAAAAAAAA", "the type '' is not")]
+    [InlineData("PgCluster v1 SWO:AB:AAAAAAAAAAAAAAAAAAAAAA", "the type 'AB' is not")]
+    [InlineData("PgCluster v1 SWO:A:AAAA", "the id is not 16 bytes")]
+    [InlineData("PgCluster v1 SWO:A:", "the id is not 16 bytes")]
+    [InlineData("PgCluster v1 SWO:A:AAAAAAAAAAAAAAAAAAAA!!", "the id is not 16 bytes")]
     public void SW_1_what_is_no_tag_is_said(string name, string expected)
     {
         Assert.Null(ConnectionTag.TryParse(name, ConnectionTag.DefaultProduct, out var error));
