@@ -117,7 +117,7 @@ internal sealed class SwitchoverClient : IAsyncDisposable
 
         async Task<bool> InstallAsync(NpgsqlConnection side)
         {
-            await SwitchoverObjects.InstallAsync(side, [], cancellationToken);
+            await SwitchoverObjects.InstallAsync(side, cancellationToken);
             return await SwitchoverObjects.ShareAsync(side, cancellationToken);
         }
     }

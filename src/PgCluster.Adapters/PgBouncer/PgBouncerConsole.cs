@@ -113,12 +113,6 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         }
     }
 
-    public async Task DisableAsync(string? database, CancellationToken cancellationToken) =>
-        await OnDatabasesAsync("DISABLE", database, cancellationToken);
-
-    public async Task EnableAsync(string? database, CancellationToken cancellationToken) =>
-        await OnDatabasesAsync("ENABLE", database, cancellationToken);
-
     /// <summary>Closes the connections. A pause stays: see <see cref="ResumeAsync"/>.</summary>
     public async ValueTask DisposeAsync()
     {
@@ -136,19 +130,6 @@ internal sealed partial class PgBouncerConsole : IPoolerConsole
         finally
         {
             _gate.Release();
-        }
-    }
-
-    private async Task OnDatabasesAsync(string command, string? database, CancellationToken cancellationToken)
-    {
-        var names = database is null ? Served(await ShowDatabasesAsync(cancellationToken)) : [database];
-        var answers = await UseAsync(
-            command,
-            (connection, token) => connection.QueryAllAsync([.. names.Select(name => ConsoleCommands.On(command, name))], token),
-            cancellationToken);
-        if (answers.FirstOrDefault(answer => answer.Error is not null)?.Error is { } error)
-        {
-            throw Unreachable(command, error, "");
         }
     }
 

@@ -38,9 +38,6 @@ internal sealed class WireConnection : IAsyncDisposable
     /// <summary>True while it can be asked something, as far as this end knows: one that the other end has closed since its last answer has that to read.</summary>
     public bool IsOpen => !IsBroken && _pending == 0 && !_socket.Poll(TimeSpan.Zero, SelectMode.SelectRead);
 
-    /// <summary>What the server reported of itself, server_version for example.</summary>
-    public IReadOnlyDictionary<string, string> Parameters => _parameters;
-
     /// <summary>PgBouncer's version, for example 1.18.0; empty when it said none.</summary>
     public string Version => _parameters.TryGetValue("server_version", out var version) ? version.Split('/')[0] : "";
 

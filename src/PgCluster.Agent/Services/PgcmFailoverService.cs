@@ -27,7 +27,7 @@ internal sealed class PgcmFailoverService(IReadOnlyList<KeptPooler> poolers, IPg
         var expiry = request.Expiry == 0 ? PauseLeases.Longest : TimeSpan.FromSeconds(request.Expiry);
         try
         {
-            await Task.WhenAll(poolers.Select(p => p.Keeper.PauseLegacyAsync(
+            await Task.WhenAll(poolers.Select(p => p.Keeper.PauseAsync(
                 LeaseId, Caller(context), TimeSpan.FromSeconds(request.Timeout), expiry, context.CancellationToken)));
         }
         catch (PgClusterException e) when (e.Reason == Reason.PauseTimeout)

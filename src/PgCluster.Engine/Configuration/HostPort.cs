@@ -9,12 +9,6 @@ namespace PgCluster.Engine.Configuration;
 /// <param name="Port">1 to 65535.</param>
 internal sealed record HostPort(string Host, int Port)
 {
-    /// <summary>Reads host:port.</summary>
-    /// <param name="text">For example pg01:8432, 10.0.0.1:8432 or [::1]:8432.</param>
-    /// <exception cref="PgClusterException">The text is no such address.</exception>
-    public static HostPort Parse(string text) =>
-        TryParse(text) ?? throw new PgClusterException(Reason.InvalidConfiguration, $"{TomlText.Quote(text)} is not host:port");
-
     /// <summary>Reads host:port; null when the text is no such address.</summary>
     /// <param name="text">For example pg01:8432, 10.0.0.1:8432 or [::1]:8432.</param>
     public static HostPort? TryParse(string text)

@@ -76,9 +76,6 @@ internal sealed record ConsensusView(IReadOnlyList<string> Voters, IReadOnlyList
     /// <summary>The verdict on a node; Unknown for one that nobody knows.</summary>
     public HealthVerdict Of(string node) =>
         Verdicts.FirstOrDefault(v => v.Node == node) ?? new HealthVerdict(node, HealthState.Unknown, 0, Needed, []);
-
-    /// <summary>Names of the nodes that the quorum calls healthy.</summary>
-    public IReadOnlyList<string> Healthy => [.. Verdicts.Where(v => v.IsHealthy).Select(v => v.Node)];
 }
 
 /// <summary>What the observers agree on about one node.</summary>

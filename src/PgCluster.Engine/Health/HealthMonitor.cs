@@ -20,16 +20,12 @@ internal sealed class HealthMonitor(
 {
     private readonly NodeProber _prober = new(peers, config, config.Health.ProbeTimeout, time);
     private readonly Dictionary<string, NodeHealthTracker> _nodes = config.Nodes.ToDictionary(n => n.Name, n => new NodeHealthTracker(n.Name, time), StringComparer.Ordinal);
-    private readonly TaskCompletionSource _firstRound = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly KeptLease _lease = new(store, config.Health.ObserverTimeout);
     private long _writtenAt;
     private volatile bool _written;
 
     /// <summary>Called after each round of probes.</summary>
     public Action? Probed { get; set; }
-
-    /// <summary>Completes once, when the first round is written, whatever it found: until then this observer has no say.</summary>
-    public Task FirstRound => _firstRound.Task;
 
     /// <summary>How long ago a round was written last; null before the first.</summary>
     public TimeSpan? SinceWritten => _written ? time.GetElapsedTime(Interlocked.Read(ref _writtenAt)) : null;
@@ -110,7 +106,6 @@ internal sealed class HealthMonitor(
             await WriteAsync(budget.Token);
             Interlocked.Exchange(ref _writtenAt, time.GetTimestamp());
             _written = true;
-            _firstRound.TrySetResult();
         }
         catch (PgClusterException e)
         {

@@ -49,12 +49,6 @@ internal interface IPoolerConsole : IAsyncDisposable
 
     /// <summary>Looks at everything over a new connection.</summary>
     Task<PoolerSight> LookAsync(CancellationToken cancellationToken);
-
-    /// <summary>Stops new connections to one database, or to all of them except the console's own when null.</summary>
-    Task DisableAsync(string? database, CancellationToken cancellationToken);
-
-    /// <summary>Undoes <see cref="DisableAsync"/>.</summary>
-    Task EnableAsync(string? database, CancellationToken cancellationToken);
 }
 
 /// <summary>A row of SHOW DATABASES.</summary>

@@ -77,10 +77,6 @@ internal sealed class PauseLeases(
         return PauseCoreAsync(id, holder, timeout, expiry, cancellationToken);
     }
 
-    /// <summary>As <see cref="PauseAsync"/>, for pgsql-cluster-manager's own protocol, where an expiry of zero means none.</summary>
-    public Task<PauseLease> PauseLegacyAsync(string id, string holder, TimeSpan timeout, TimeSpan expiry, CancellationToken cancellationToken) =>
-        PauseCoreAsync(id, holder, timeout, expiry, cancellationToken);
-
     /// <summary>
     /// Ends a pause. True when there was one; of one that has ended already, false. When the pooler does not do it, the first
     /// error comes out and the attempts go on.
@@ -350,7 +346,7 @@ internal sealed class PauseLeases(
     {
         var createdAt = timeProvider.GetUtcNow();
         var received = timeProvider.GetTimestamp();
-        if (string.IsNullOrEmpty(id) || timeout < TimeSpan.Zero || timeout > Longest || expiry < TimeSpan.Zero || expiry > Longest)
+        if (string.IsNullOrEmpty(id) || timeout < TimeSpan.Zero || timeout > Longest || expiry > Longest)
         {
             throw new PgClusterException(
                 Reason.InvalidArgument, $"A pause of {pooler} needs an id, and a timeout and an expiry from 0 to {Longest}; got {timeout} and {expiry}.")
@@ -390,7 +386,7 @@ internal sealed class PauseLeases(
                         Pooler = pooler,
                         Holder = holder,
                         CreatedAt = createdAt,
-                        ExpiresAt = expiry == TimeSpan.Zero ? DateTimeOffset.MaxValue : createdAt + expiry,
+                        ExpiresAt = createdAt + expiry,
                     };
                     Arm(hold, expiry, received);
                     break;
@@ -492,22 +488,16 @@ internal sealed class PauseLeases(
     private void Arm(Hold hold, TimeSpan expiry, long received)
     {
         var generation = Disarm(hold);
-        if (expiry > TimeSpan.Zero)
-        {
-            var left = expiry - timeProvider.GetElapsedTime(received);
-            hold.Timer = timeProvider.CreateTimer(
-                _ => OnExpiry(hold, generation), null, left > TimeSpan.Zero ? left : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
-        }
+        var left = expiry - timeProvider.GetElapsedTime(received);
+        hold.Timer = timeProvider.CreateTimer(
+            _ => OnExpiry(hold, generation), null, left > TimeSpan.Zero ? left : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>Sets the expiry by the clock of the lease, which may have been another process's. Needs the lock.</summary>
     private void ArmUntil(Hold hold)
     {
-        if (hold.Lease.ExpiresAt < DateTimeOffset.MaxValue)
-        {
-            var left = hold.Lease.ExpiresAt - timeProvider.GetUtcNow();
-            Arm(hold, left > TimeSpan.Zero ? left : TimeSpan.FromTicks(1), timeProvider.GetTimestamp());
-        }
+        var left = hold.Lease.ExpiresAt - timeProvider.GetUtcNow();
+        Arm(hold, left, timeProvider.GetTimestamp());
     }
 
     /// <summary>Takes the expiry away; one that is on its way is stale. Needs the lock.</summary>

@@ -22,7 +22,6 @@ internal sealed class PoolerFollower(
     private long? _failingSince;
     private (LogLevel Level, PoolerTarget Target, string Error)? _logged;
     private PoolerFollowerState _state = new();
-    private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Called after every change of <see cref="State"/>.</summary>
     public Action Changed { private get; init; } = () => { };
@@ -36,27 +35,6 @@ internal sealed class PoolerFollower(
             {
                 return _state;
             }
-        }
-    }
-
-    /// <summary>Waits until this revision, or a later one, is applied and confirmed.</summary>
-    /// <param name="revision">The store's revision.</param>
-    public async Task<PoolerFollowerState> WaitForRevisionAsync(long revision, CancellationToken cancellationToken)
-    {
-        while (true)
-        {
-            Task changed;
-            lock (_sync)
-            {
-                if (_state.Revision >= revision)
-                {
-                    return _state;
-                }
-
-                changed = _changed.Task;
-            }
-
-            await changed.WaitAsync(cancellationToken);
         }
     }
 
@@ -258,15 +236,11 @@ internal sealed class PoolerFollower(
 
     private void Change(Func<PoolerFollowerState, PoolerFollowerState> change)
     {
-        TaskCompletionSource changed;
         lock (_sync)
         {
             _state = change(_state);
-            changed = _changed;
-            _changed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         }
 
-        changed.SetResult();
         Changed();
     }
 }

@@ -24,22 +24,6 @@ internal static class RoleRule
 
     private static readonly NodePreference Unspread = NodePreference.Spreading();
 
-    /// <summary>What a member that has just started takes for itself.</summary>
-    /// <param name="self">The member that starts.</param>
-    public static RoleDecision Assume(IReadOnlyList<RoleMember> members, RoleRequest request, string self)
-    {
-        var own = members.FirstOrDefault(m => m.Name == self);
-        if (own is not { Role: MemberRole.Spare, Suspended: null } || IsTooSmall(members, request))
-        {
-            return RoleDecision.None;
-        }
-
-        var census = new RoleCount(members);
-        return census.Voters < request.Voters && RoleCount.MayVote(own) ? new RoleDecision(MemberRole.Voter, [self], TooFew(census.Voters, request.Voters, "voters"))
-            : census.StandBys < request.StandBys || census.Voters < request.Voters ? new RoleDecision(MemberRole.StandBy, [self], TooFew(census.StandBys, request.StandBys, "non-voting standbys"))
-            : RoleDecision.None;
-    }
-
     /// <summary>Which role a member that leaves hands over, and to whom.</summary>
     /// <param name="self">The member that leaves.</param>
     public static RoleDecision Handover(IReadOnlyList<RoleMember> members, string self)
@@ -59,10 +43,8 @@ internal static class RoleRule
 
     /// <summary>The next change; none when the roles are as asked for, or as near to that as the members allow.</summary>
     /// <param name="members">All members, the primary among them.</param>
-    public static RoleDecision Adjust(IReadOnlyList<RoleMember> members, RoleRequest request) => Adjust(members, request, int.MaxValue);
-
-    /// <summary>The next change, with no more candidates than are of use.</summary>
-    internal static RoleDecision Adjust(IReadOnlyList<RoleMember> members, RoleRequest request, int most)
+    /// <param name="most">How many candidates are of use.</param>
+    public static RoleDecision Adjust(IReadOnlyList<RoleMember> members, RoleRequest request, int most = int.MaxValue)
     {
         if (IsTooSmall(members, request))
         {

@@ -14,13 +14,6 @@ internal sealed record PrimaryAddress(string Host, int Port)
     /// <summary>The port that is not written.</summary>
     public const int DefaultPort = 5432;
 
-    /// <summary>Reads the published form.</summary>
-    /// <exception cref="FormatException">The text is no address.</exception>
-    public static PrimaryAddress Parse(string text) =>
-        TryParse(text, out var address)
-            ? address
-            : throw new FormatException($"'{text}' is not the address of a primary; expected host, host:port or [IPv6]:port.");
-
     /// <summary>Reads the published form; false when it is anything else, the empty text included.</summary>
     public static bool TryParse(string? text, [NotNullWhen(true)] out PrimaryAddress? address)
     {

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging;
 using Npgsql;
 
 namespace PgCluster.Switchover;
@@ -27,16 +26,12 @@ internal sealed class ChangeSync : IAsyncDisposable
     private readonly NpgsqlConnection _source;
     private readonly NpgsqlConnection _target;
     private readonly Dictionary<uint, SwitchoverTable> _tables;
-    private readonly TimeProvider _time;
-    private readonly ILogger _logger;
 
-    private ChangeSync(NpgsqlConnection source, NpgsqlConnection target, IEnumerable<SwitchoverTable> tables, TimeProvider time, ILogger logger)
+    private ChangeSync(NpgsqlConnection source, NpgsqlConnection target, IEnumerable<SwitchoverTable> tables)
     {
         _source = source;
         _target = target;
         _tables = tables.ToDictionary(t => t.Oid);
-        _time = time;
-        _logger = logger;
     }
 
     /// <summary>The session on the source.</summary>
@@ -46,13 +41,13 @@ internal sealed class ChangeSync : IAsyncDisposable
     internal bool WithoutIndexes { get; set; }
 
     internal static async Task<ChangeSync> OpenAsync(
-        SwitchoverDatabases databases, SwitchoverCatalog catalog, TimeProvider time, ILogger logger, CancellationToken cancellationToken)
+        SwitchoverDatabases databases, SwitchoverCatalog catalog, CancellationToken cancellationToken)
     {
         var source = await databases.Source.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
         try
         {
             var target = await databases.Target.OpenConnectionAsync(cancellationToken).ConfigureAwait(false);
-            return new ChangeSync(source, target, catalog.Tables, time, logger);
+            return new ChangeSync(source, target, catalog.Tables);
         }
         catch
         {
@@ -69,7 +64,6 @@ internal sealed class ChangeSync : IAsyncDisposable
     /// <returns>Rows of the log that were applied.</returns>
     internal async Task<long> SyncAsync(NpgsqlConnection? fenced, CancellationToken cancellationToken)
     {
-        var began = _time.GetTimestamp();
         var source = fenced ?? _source;
         await (fenced is null
             ? SwitchoverSession.BeginReadAsync(source, snapshot: null, readOnly: false, cancellationToken)
@@ -109,7 +103,6 @@ internal sealed class ChangeSync : IAsyncDisposable
             await VacuumAsync(cancellationToken).ConfigureAwait(false);
         }
 
-        SwitchoverDataLog.Synced(_logger, changes, changed.Count, _time.GetElapsedTime(began).TotalSeconds);
         return changes;
     }
 
@@ -143,9 +136,9 @@ internal sealed class ChangeSync : IAsyncDisposable
         {
             await Sql.ExecuteAsync(_source, $"VACUUM {ChangeTracking.Log}", cancellationToken).ConfigureAwait(false);
         }
-        catch (PostgresException e)
+        catch (PostgresException)
         {
-            SwitchoverDataLog.VacuumFailed(_logger, $"{e.SqlState} {e.MessageText}");
+            // Dead rows in the change log slow the next pass down, and do no other harm.
         }
     }
 }

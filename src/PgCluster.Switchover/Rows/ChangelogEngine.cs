@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging;
 using Npgsql;
 
 namespace PgCluster.Switchover;
@@ -13,9 +12,8 @@ namespace PgCluster.Switchover;
 /// <param name="following">True for a way back: the source has kept its changes since the flip, and the target has every row as it was then.</param>
 /// <param name="fence">Reads the source when writers have been stopped; null when nothing is to be drained.</param>
 /// <param name="time">Where time comes from.</param>
-/// <param name="logger">Where it says what it does.</param>
 internal sealed class ChangelogEngine(
-    SwitchoverDatabases databases, SwitchoverOptions options, Guid run, bool following, IFencedSource? fence, TimeProvider time, ILogger logger) : IDataEngine
+    SwitchoverDatabases databases, SwitchoverOptions options, Guid run, bool following, IFencedSource? fence, TimeProvider time) : IDataEngine
 {
     // A sync that takes no longer than this is what clients may wait for.
     private static readonly TimeSpan _shortSync = TimeSpan.FromMilliseconds(250);
@@ -51,7 +49,7 @@ internal sealed class ChangelogEngine(
         }
 
         var catalog = await SwitchoverSession.GuardAsync("Reading the catalog", () => CatalogAsync(cancellationToken)).ConfigureAwait(false);
-        var copied = await new TableCopier(databases, time, logger).CopyAsync(
+        var copied = await new TableCopier(databases, time).CopyAsync(
             catalog,
             new TableCopyRequest { Run = run, Jobs = options.Jobs, KeepCopied = true, Truncate = options.TruncateTarget },
             progress,
@@ -257,7 +255,7 @@ internal sealed class ChangelogEngine(
 
     private async Task<ChangeSync> OpenAsync(CancellationToken cancellationToken) =>
         _sync ??= await ChangeSync.OpenAsync(
-            databases, await CatalogAsync(cancellationToken).ConfigureAwait(false), time, logger, cancellationToken).ConfigureAwait(false);
+            databases, await CatalogAsync(cancellationToken).ConfigureAwait(false), cancellationToken).ConfigureAwait(false);
 
     private async Task CloseAsync()
     {

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging;
 using Npgsql.Replication;
 
 namespace PgCluster.Switchover;
@@ -11,9 +10,8 @@ namespace PgCluster.Switchover;
 /// <param name="catalog">The source's.</param>
 /// <param name="options">What the user asked for; its URIs are those of <paramref name="databases"/>.</param>
 /// <param name="links">Names of this run's links.</param>
-/// <param name="logger">Where the copy is logged.</param>
 internal sealed class LogicalEngine(
-    SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverOptions options, RunLinks links, TimeProvider time, ILogger logger) : IDataEngine
+    SwitchoverDatabases databases, SwitchoverCatalog catalog, SwitchoverOptions options, RunLinks links, TimeProvider time) : IDataEngine
 {
     private readonly SwitchoverCatalog _catalog = catalog;
     private readonly LogicalLink _link = new LogicalLink(links.Forward, databases.Source, databases.Target);
@@ -65,7 +63,7 @@ internal sealed class LogicalEngine(
             return await CopyRestAsync(cancellationToken).ConfigureAwait(false);
         }
 
-        var copied = await new TableCopier(databases, time, logger).CopyAsync(
+        var copied = await new TableCopier(databases, time).CopyAsync(
             _catalog, new TableCopyRequest { Run = links.RunId, Jobs = options.Jobs, Snapshot = _snapshot, Truncate = options.TruncateTarget }, progress, cancellationToken).ConfigureAwait(false);
         await ReleaseSnapshotAsync().ConfigureAwait(false);
         return Invariant($"{copied.Tables} tables, {copied.Rows} rows, {copied.Bytes} bytes in {copied.ElapsedSeconds:0.0} s");

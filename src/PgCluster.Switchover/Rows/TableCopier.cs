@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Runtime.ExceptionServices;
-using Microsoft.Extensions.Logging;
 using Npgsql;
 
 namespace PgCluster.Switchover;
@@ -12,8 +11,7 @@ namespace PgCluster.Switchover;
 /// </summary>
 /// <param name="databases">Source and target.</param>
 /// <param name="time">Where time comes from.</param>
-/// <param name="logger">Where parts are logged.</param>
-internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider time, ILogger logger)
+internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider time)
 {
     private const string Copied = $"{CatalogReader.OwnSchema}.copied";
 
@@ -252,7 +250,6 @@ internal sealed class TableCopier(SwitchoverDatabases databases, TimeProvider ti
             ("name", table.Name.Name)).ConfigureAwait(false);
         await Sql.ExecuteAsync(target, "COMMIT", cancellationToken).ConfigureAwait(false);
         meter.Finished(part, rows, bytes);
-        SwitchoverDataLog.PartCopied(logger, table.Name.ToString(), part.Index + 1, part.Count, rows, bytes);
 
         Task PipeAsync() => CopyPipe.RunAsync(
             source, from, target, table.Name.Sql + list, table.Binary, freeze,

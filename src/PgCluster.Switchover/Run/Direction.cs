@@ -126,8 +126,8 @@ internal sealed class Direction : IAsyncDisposable
 
     internal IDataEngine NewEngine(SwitchoverEngine kind, SwitchoverCatalog catalog, SwitchoverOptions options, RunLinks links, IFencedSource? fence = null) =>
         kind == SwitchoverEngine.Changelog
-            ? new ChangelogEngine(Databases, options, links.RunId, links.Flowing, fence, _time, NullLogger.Instance)
-            : new LogicalEngine(Databases, catalog, options, links, _time, NullLogger.Instance);
+            ? new ChangelogEngine(Databases, options, links.RunId, links.Flowing, fence, _time)
+            : new LogicalEngine(Databases, catalog, options, links, _time);
 
     internal SwitchoverLeader NewLeader(SwitchoverStateRow source, SwitchoverStateRow target) => new(
         new SwitchoverNodeOptions { Id = _node, CurrentDbId = source.DbId, NextDbId = target.DbId, Limits = _limits },

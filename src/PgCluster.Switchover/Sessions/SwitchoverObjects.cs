@@ -57,21 +57,14 @@ internal static class SwitchoverObjects
 
     /// <summary>Makes what is missing; what is there stays as it is.</summary>
     /// <param name="connection">An open connection outside a transaction.</param>
-    /// <param name="grantTo">Roles of the application, when it is not the owner: they may read the row and use the log.</param>
     /// <param name="cancellationToken">Ends it; nothing is left half made.</param>
-    public static Task<int> InstallAsync(NpgsqlConnection connection, IReadOnlyCollection<string> grantTo, CancellationToken cancellationToken) => Sql.ExecuteAsync(
+    public static Task<int> InstallAsync(NpgsqlConnection connection, CancellationToken cancellationToken) => Sql.ExecuteAsync(
         connection,
         [
             .. Install.Split(';', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries),
 
             // The id comes from here: gen_random_uuid() is there from version 13 on only.
             $"insert into pgcluster_switchover.state (db_id) values ('{Guid.NewGuid()}') on conflict do nothing",
-            .. grantTo.Select(TableName.Quote).SelectMany(name => (string[])
-            [
-                $"grant usage on schema pgcluster_switchover to {name}",
-                $"grant select on all tables in schema pgcluster_switchover to {name}",
-                $"grant insert, update on pgcluster_switchover.log to {name}",
-            ]),
         ],
         cancellationToken);
 
@@ -82,12 +75,6 @@ internal static class SwitchoverObjects
     /// <summary>Drops the tables that the gate and the status do not read.</summary>
     public static Task DropWorkTablesAsync(NpgsqlConnection connection, CancellationToken cancellationToken) =>
         Sql.ExecuteGeneratedAsync(connection, WorkTables, cancellationToken);
-
-    /// <summary>Removes everything. Applications with the gate refuse a database without it.</summary>
-    public static async Task RemoveAsync(NpgsqlConnection connection, CancellationToken cancellationToken)
-    {
-        await Sql.ExecuteAsync(connection, "drop schema if exists pgcluster_switchover cascade", cancellationToken).ConfigureAwait(false);
-    }
 
     /// <summary>The row; null when nothing is installed.</summary>
     public static async Task<SwitchoverStateRow?> ReadAsync(NpgsqlConnection connection, CancellationToken cancellationToken)

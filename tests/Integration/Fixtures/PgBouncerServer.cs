@@ -153,6 +153,13 @@ internal sealed class PgBouncerServer : IAsyncDisposable
         return connection;
     }
 
+    /// <summary>Runs a console command as an operator would.</summary>
+    public async Task CommandAsync(string command, string database)
+    {
+        await using var connection = await OpenRawAsync();
+        (await connection.QueryAsync(ConsoleCommands.On(command, database), CancellationToken.None)).ThrowIfError();
+    }
+
     public Task WaitForLogAsync(string text) => ServerProcess.WaitAsync(
         $"'{text}' in PgBouncer's log", async () => (await _server.ReadOutputAsync()).Contains(text, StringComparison.Ordinal));
 

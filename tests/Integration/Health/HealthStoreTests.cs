@@ -28,8 +28,8 @@ public sealed class HealthStoreTests
         await using var first = new Observer(store, "P1", "G1", "G2");
         await using var second = new Observer(store, "P2", "G2", "G1");
         await using var watcher = new Watcher(store);
-        await first.Monitor.FirstRound.WaitAsync(Token);
-        await second.Monitor.FirstRound.WaitAsync(Token);
+        await Poll.UntilAsync("the first round is written", () => first.Monitor.SinceWritten is not null);
+        await Poll.UntilAsync("the first round is written", () => second.Monitor.SinceWritten is not null);
 
         await Poll.UntilAsync("both have written fifty times", async () =>
             (await store.ListAsync("/health/", Token)).Entries is [{ Version: > 50 }, { Version: > 50 }]);
@@ -52,7 +52,7 @@ public sealed class HealthStoreTests
         await using var store = etcd.Connect();
         await using var observer = new Observer(store, "P1", "G1");
         await using var watcher = new Watcher(store);
-        await observer.Monitor.FirstRound.WaitAsync(Token);
+        await Poll.UntilAsync("the first round is written", () => observer.Monitor.SinceWritten is not null);
         await Poll.UntilAsync("the vote is seen", () => watcher.Watch.Now().Voters is ["P1"]);
 
         etcd.Members[0].Freeze();

@@ -173,7 +173,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         await using var old = await bouncer.OpenClientAsync();
         await SelectAsync(old);
 
-        await console.DisableAsync(null, Token);
+        await bouncer.CommandAsync("DISABLE", "app");
 
         var error = await Assert.ThrowsAsync<PostgresException>(() => bouncer.OpenClientAsync());
         Assert.Equal("08P01", error.SqlState);
@@ -181,17 +181,17 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         Assert.True((await console.ShowDatabasesAsync(Token)).Single(database => database.Name == "app").Disabled);
         await SelectAsync(old);
 
-        await console.EnableAsync("app", Token);
+        await bouncer.CommandAsync("ENABLE", "app");
         await AssertServesAsync(bouncer, console);
     }
 
     [Fact]
-    public async Task Database_that_does_not_exist_cannot_be_disabled()
+    public async Task Database_that_does_not_exist_cannot_be_killed()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();
 
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => console.DisableAsync("none", Token));
+        var error = await Assert.ThrowsAsync<PgClusterException>(() => console.KillAsync(["none"], Token));
 
         Assert.Equal(Reason.PoolerUnreachable, error.Reason);
         await console.ShowDatabasesAsync(Token);
@@ -529,9 +529,8 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
         await waiting;
         Assert.All(await console.ShowDatabasesAsync(Token), database => Assert.False(database.Paused));
 
-        await console.DisableAsync(Quoted, Token);
+        await bouncer.CommandAsync("DISABLE", Quoted);
         Assert.Equal([Quoted], (await console.ShowDatabasesAsync(Token)).Where(database => database.Disabled).Select(database => database.Name));
-        await console.EnableAsync(null, Token);
         await client.CloseAsync();
         await postgres.ExecuteAsync($"DROP DATABASE \"{Quoted.Replace("\"", "\"\"", StringComparison.Ordinal)}\" WITH (FORCE)");
     }

@@ -160,9 +160,9 @@ public sealed class PgBouncerRestartTests
         await console.PauseAsync(Token);
         await AssertRefusedAsync(bouncer, Reason.PreflightFailed, "paused");
         await console.ResumeAsync(Token);
-        await console.DisableAsync("app", Token);
+        await bouncer.CommandAsync("DISABLE", "app");
         await AssertRefusedAsync(bouncer, Reason.PreflightFailed, "disabled");
-        await console.EnableAsync("app", Token);
+        await bouncer.CommandAsync("ENABLE", "app");
 
         Assert.Equal(old, bouncer.Pid);
         await using var client = await bouncer.OpenClientAsync();

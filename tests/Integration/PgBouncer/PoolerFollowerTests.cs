@@ -70,7 +70,7 @@ public sealed class PoolerFollowerTests(PostgresInstance postgres)
         {
             var host = revision % 2 == 0 ? PostgresInstance.FirstHost : PostgresInstance.SecondHost;
             run.Publish(new PrimaryAddress(host, postgres.Port).ToString(), revision);
-            await run.Follower.WaitForRevisionAsync(revision, Token).WaitAsync(TimeSpan.FromSeconds(20), Token);
+            await Poll.UntilAsync("the revision is applied", () => run.Follower.State.Revision >= revision);
             Assert.Equal(host, await AddressAsync(client));
         }
     }
@@ -93,7 +93,7 @@ public sealed class PoolerFollowerTests(PostgresInstance postgres)
         Assert.Equal("127.0.0.1", await AddressAsync(client));
 
         await File.WriteAllTextAsync(bouncer.TemplateFile, bouncer.Config(Databases), Token);
-        await run.Follower.WaitForRevisionAsync(1, Token).WaitAsync(TimeSpan.FromSeconds(20), Token);
+        await Poll.UntilAsync("the revision is applied", () => run.Follower.State.Revision >= 1);
         Assert.Equal("127.0.0.2", await AddressAsync(client));
     }
 
@@ -111,7 +111,7 @@ public sealed class PoolerFollowerTests(PostgresInstance postgres)
         var waiting = AddressAsync(client);
 
         run.Publish(new PrimaryAddress(PostgresInstance.SecondHost, postgres.Port).ToString(), 1);
-        await run.Follower.WaitForRevisionAsync(1, Token).WaitAsync(TimeSpan.FromSeconds(20), Token);
+        await Poll.UntilAsync("the revision is applied", () => run.Follower.State.Revision >= 1);
         Assert.False(waiting.IsCompleted);
         await keeper.ResumeAsync("a", Token);
 

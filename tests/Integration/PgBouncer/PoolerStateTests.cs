@@ -171,9 +171,9 @@ public sealed class PoolerStateTests(PostgresInstance postgres)
         await using var bouncer = await PgBouncerServer.StartAsync(postgres, databases: name + " = host=127.0.0.1 port={0} dbname=postgres");
         await using var console = bouncer.Console();
 
-        await console.DisableAsync(name, Token);
+        await bouncer.CommandAsync("DISABLE", name);
         Assert.True((await console.ShowDatabasesAsync(Token)).Single(d => d.Name == name).Disabled);
-        await console.EnableAsync(name, Token);
+        await bouncer.CommandAsync("ENABLE", name);
         await console.KillAsync([name], Token);
     }
 

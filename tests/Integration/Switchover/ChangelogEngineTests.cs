@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 using PgCluster.Engine.Switchover;
 using PgCluster.Switchover;
@@ -46,7 +45,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
 
         // The application is on the new database now. Identity columns go on there where sequences were put, which is not this engine's business.
         await TwoDatabases.ExecuteAsync(two.Target, "SELECT setval('employee_id_seq', 100000), setval('audit_id_seq', 100000)");
-        await using var back = new ChangelogEngine(two.Back, two.Options, Guid.NewGuid(), following: true, new OwnTransaction(two.Back.Source), TimeProvider.System, NullLogger.Instance);
+        await using var back = new ChangelogEngine(two.Back, two.Options, Guid.NewGuid(), following: true, new OwnTransaction(two.Back.Source), TimeProvider.System);
         await using (var load = new SwitchoverLoad(two.Target, seed: 77))
         {
             await CommittedAsync(load, 500);
@@ -250,7 +249,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
             TargetUri = two.Options.TargetUri.Replace("postgres@", "owner_only@", StringComparison.Ordinal),
         };
         await using var databases = new SwitchoverDatabases(options.SourceUri, options.TargetUri, "test", "test");
-        await using var engine = new ChangelogEngine(databases, options, Guid.NewGuid(), following: false, new OwnTransaction(databases.Source), TimeProvider.System, NullLogger.Instance);
+        await using var engine = new ChangelogEngine(databases, options, Guid.NewGuid(), following: false, new OwnTransaction(databases.Source), TimeProvider.System);
         await engine.TrackAsync(Token);
         await engine.CopyAsync(_nobody, Token);
         await TwoDatabases.ExecuteAsync(
@@ -268,12 +267,12 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
     public async Task A_way_back_without_kept_changes_is_refused()
     {
         await using var two = await TwoDatabases.CreateAsync(server, Simple, "SELECT 1");
-        await using var back = new ChangelogEngine(two.Back, two.Options, Guid.NewGuid(), following: true, new OwnTransaction(two.Back.Source), TimeProvider.System, NullLogger.Instance);
+        await using var back = new ChangelogEngine(two.Back, two.Options, Guid.NewGuid(), following: true, new OwnTransaction(two.Back.Source), TimeProvider.System);
         Assert.Equal(Reason.PreflightFailed, (await Assert.ThrowsAsync<PgClusterException>(() => back.TrackAsync(Token))).Reason);
     }
 
     private static ChangelogEngine Engine(TwoDatabases two, Guid run) =>
-        new(two.Databases, two.Options, run, following: false, new OwnTransaction(two.Databases.Source), TimeProvider.System, NullLogger.Instance);
+        new(two.Databases, two.Options, run, following: false, new OwnTransaction(two.Databases.Source), TimeProvider.System);
 
     private static async Task ExecuteAsync(NpgsqlConnection connection, string sql)
     {

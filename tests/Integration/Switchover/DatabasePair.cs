@@ -62,7 +62,7 @@ internal sealed class DatabasePair : IAsyncDisposable
     public static async Task InstallAsync(NpgsqlDataSource source)
     {
         await using var connection = await source.OpenConnectionAsync(Token);
-        await SwitchoverObjects.InstallAsync(connection, [], Token);
+        await SwitchoverObjects.InstallAsync(connection, Token);
     }
 
     public SwitchoverDataSourceOptions Options(SwitchoverLimits limits) =>

@@ -212,7 +212,7 @@ public sealed class GateTests(PostgresInstance postgres)
         }
 
         await using var connection = await pair.Current.OpenConnectionAsync(Token);
-        await SwitchoverObjects.RemoveAsync(connection, Token);
+        await Sql.ExecuteAsync(connection, "DROP SCHEMA pgcluster_switchover CASCADE", Token);
         await StaleDatabase.EnsureCurrentAsync(pair.Current, Token);
         Assert.Equal(Reason.InvalidConfiguration, (await Assert.ThrowsAsync<PgClusterException>(async () => await alone.OpenConnectionAsync(Token))).Reason);
     }

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 using PgCluster.Engine.Switchover;
 using PgCluster.Switchover;
@@ -77,11 +76,11 @@ public sealed class LogicalEngineTests
         foreach (NpgsqlDataSource side in new[] { two.Databases.Source, two.Databases.Target })
         {
             await using var connection = await side.OpenConnectionAsync(Token);
-            await SwitchoverObjects.InstallAsync(connection, [], Token);
+            await SwitchoverObjects.InstallAsync(connection, Token);
         }
 
         var catalog = await CatalogReader.ReadAsync(two.Databases.Source, two.Options, Token);
-        return new LogicalEngine(two.Databases, catalog, two.Options, RunLinks.Of(Guid.NewGuid()), time, NullLogger.Instance);
+        return new LogicalEngine(two.Databases, catalog, two.Options, RunLinks.Of(Guid.NewGuid()), time);
     }
 
     /// <summary>Until a slot waits for one of the transactions; in which order it does is the server's own affair.</summary>

@@ -115,14 +115,13 @@ public sealed class MessageLogTests(PostgresInstance postgres)
             () => SwitchoverObjects.MoveAsync(connection, SwitchoverPointer.Idle, SwitchoverPointer.InProgress, Token));
         Assert.Equal(Reason.SwitchoverNotReady, error.Reason);
 
-        await SwitchoverObjects.InstallAsync(connection, ["pg_monitor"], Token);
-        await SwitchoverObjects.InstallAsync(connection, ["pg_monitor"], Token);
+        await SwitchoverObjects.InstallAsync(connection, Token);
+        await SwitchoverObjects.InstallAsync(connection, Token);
 
         var after = await SwitchoverObjects.ReadAsync(connection, Token);
         Assert.Equal(
             (SwitchoverPointer.InProgress, before.DbId, (Guid?)run, """{"tables": []}"""), (after!.Pointer, after.DbId, after.RunId, after.Definition));
-        await SwitchoverObjects.RemoveAsync(connection, Token);
-        await SwitchoverObjects.RemoveAsync(connection, Token);
+        await Sql.ExecuteAsync(connection, "DROP SCHEMA pgcluster_switchover CASCADE", Token);
         Assert.Null(await SwitchoverObjects.ReadAsync(connection, Token));
     }
 }

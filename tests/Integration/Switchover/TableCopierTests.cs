@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
 using PgCluster.Engine.Switchover;
 using PgCluster.Switchover;
@@ -61,14 +60,14 @@ public sealed class TableCopierTests(PostgresInstance server) : IClassFixture<Po
         await using var databases = new SwitchoverDatabases(
             two.Options.SourceUri, two.Options.TargetUri.Replace("postgres@", "mover@", StringComparison.Ordinal), "test", "test");
         var catalog = await CatalogReader.ReadAsync(databases.Source, two.Options, Token);
-        var error = await Assert.ThrowsAsync<PgClusterException>(() => new TableCopier(databases, TimeProvider.System, NullLogger.Instance).CopyAsync(
+        var error = await Assert.ThrowsAsync<PgClusterException>(() => new TableCopier(databases, TimeProvider.System).CopyAsync(
             catalog, new TableCopyRequest { Run = Guid.NewGuid() }, new Progress<SwitchoverProgress>(), Token));
         Assert.Equal(Reason.PreflightFailed, error.Reason);
         Assert.Contains("session_replication_role", error.Message, StringComparison.Ordinal);
     }
 
     private static async Task<SwitchoverProgress> CopyAsync(TwoDatabases two, TableCopyRequest request) =>
-        await new TableCopier(two.Databases, TimeProvider.System, NullLogger.Instance).CopyAsync(
+        await new TableCopier(two.Databases, TimeProvider.System).CopyAsync(
             await CatalogReader.ReadAsync(two.Databases.Source, two.Options, Token), request, new Progress<SwitchoverProgress>(), Token);
 
     private static async Task<long> SumAsync(string connectionString, TwoDatabases two) =>

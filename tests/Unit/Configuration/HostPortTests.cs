@@ -11,7 +11,7 @@ public sealed class HostPortTests
     [InlineData("[::1]:8432", "::1", 8432)]
     public void Reads_and_writes_host_and_port(string text, string host, int port)
     {
-        var address = HostPort.Parse(text);
+        var address = Assert.IsType<HostPort>(HostPort.TryParse(text));
 
         Assert.Equal(new(host, port), address);
         Assert.Equal(text, address.ToString());
@@ -41,7 +41,6 @@ public sealed class HostPortTests
     public void Refuses_the_rest(string text)
     {
         Assert.Null(HostPort.TryParse(text));
-        Assert.Equal(Reason.InvalidConfiguration, Assert.Throws<PgClusterException>(() => HostPort.Parse(text)).Reason);
     }
 
     [Theory]

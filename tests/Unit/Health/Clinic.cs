@@ -64,3 +64,12 @@ internal sealed class Clinic
         "1",
         default);
 }
+
+internal static class ConsensusViews
+{
+    extension(ConsensusView view)
+    {
+        /// <summary>The nodes that the quorum calls healthy.</summary>
+        public IReadOnlyList<string> Healthy => [.. view.Verdicts.Where(v => v.IsHealthy).Select(v => v.Node)];
+    }
+}

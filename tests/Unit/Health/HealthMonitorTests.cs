@@ -47,32 +47,29 @@ public sealed class HealthMonitorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PR9_The_first_round_signals_once_whatever_it_found()
+    public async Task PR9_The_first_round_is_written_whatever_it_found()
     {
         Down("G1");
         Down("G2");
-        Assert.False(_monitor.FirstRound.IsCompleted);
         Assert.Null(_monitor.SinceWritten);
         await StartAsync();
 
-        Assert.True(_monitor.FirstRound.IsCompletedSuccessfully);
-        var first = _monitor.FirstRound;
+        Assert.NotNull(_monitor.SinceWritten);
         await NextRoundAsync();
-        Assert.Same(first, _monitor.FirstRound);
         Assert.Equal(2, _written.Count);
         Assert.All(_written[0].Votes, v => Assert.Null(v.SuccessAgeMs));
         Assert.Equal(TimeSpan.Zero, _monitor.SinceWritten);
     }
 
     [Fact]
-    public async Task PR9_A_round_that_could_not_be_written_does_not_signal()
+    public async Task PR9_A_round_that_could_not_be_written_does_not_count()
     {
         _store.GrantLeaseAsync(Arg.Any<TimeSpan>(), Arg.Any<CancellationToken>()).Throws(new PgClusterException(Reason.StoreUnavailable, "away"));
         await StartAsync();
-        Assert.False(_monitor.FirstRound.IsCompleted);
+        Assert.Null(_monitor.SinceWritten);
         _store.GrantLeaseAsync(Arg.Any<TimeSpan>(), Arg.Any<CancellationToken>()).Returns(_ => Lease(CancellationToken.None));
         await NextRoundAsync();
-        Assert.True(_monitor.FirstRound.IsCompletedSuccessfully);
+        Assert.NotNull(_monitor.SinceWritten);
     }
 
     [Fact]
@@ -139,7 +136,7 @@ public sealed class HealthMonitorTests : IAsyncDisposable
         _run = _monitor.RunAsync(_stop.Token);
         await _time.WhenTimerAsync(Times.ProbeTimeout);
         _time.Advance(Times.ProbeTimeout);
-        await _monitor.FirstRound;
+        await Eventually.TrueAsync(() => _monitor.SinceWritten is not null);
 
         Assert.Equal("its agent does not answer within 1 s", _monitor.LastProbe("G1")!.Detail);
         Assert.Equal(TimeSpan.Zero, _monitor.LastProbe("G2")!.Latency);

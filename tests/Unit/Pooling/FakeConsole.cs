@@ -87,10 +87,6 @@ internal sealed class FakeConsole : IPoolerConsole
 
     public Task<PoolerSight> LookAsync(CancellationToken cancellationToken) => Task.FromResult(Sight(new PoolerSight(Databases(), Counts)));
 
-    public Task DisableAsync(string? database, CancellationToken cancellationToken) => throw new NotSupportedException();
-
-    public Task EnableAsync(string? database, CancellationToken cancellationToken) => throw new NotSupportedException();
-
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
     /// <summary>The next call, in order; fails the test when none comes.</summary>

@@ -152,18 +152,6 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PG_3_pause_with_expiry_0_over_the_legacy_protocol_has_no_scheduled_resume()
-    {
-        var lease = await _keeper.PauseLegacyAsync("pgcm", "pgcm", Seconds(5), TimeSpan.Zero, Token);
-
-        Assert.Equal(DateTimeOffset.MaxValue, lease.ExpiresAt);
-        Assert.Equal(0, _time.ArmedTimers);
-        _time.Advance(TimeSpan.FromDays(2));
-        Assert.Equal(["pause"], _console.RemainingCalls());
-        Assert.Equal(PoolerState.Paused, _keeper.Status.State);
-    }
-
-    [Fact]
     public async Task PG_3_expiry_0_is_refused_where_a_lease_has_to_end()
     {
         var error = await Assert.ThrowsAsync<PgClusterException>(() => _keeper.PauseAsync("a", "me", Seconds(5), TimeSpan.Zero, Token));
@@ -523,7 +511,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     [Fact]
     public async Task Dispose_resumes_before_it_returns_and_refuses_what_comes_after()
     {
-        await _keeper.PauseLegacyAsync("a", "me", Seconds(5), TimeSpan.Zero, Token);
+        await _keeper.PauseAsync("a", "me", Seconds(5), PauseLeases.Longest, Token);
 
         await _keeper.DisposeAsync();
 

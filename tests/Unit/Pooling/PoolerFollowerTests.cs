@@ -259,7 +259,11 @@ public sealed class PoolerFollowerTests : IAsyncDisposable
 
     private Task RunAsync(CancellationToken token) => Task.Run(() => _follower.RunAsync(_values.Reader.ReadAllAsync(CancellationToken.None), token), CancellationToken.None);
 
-    private Task<PoolerFollowerState> Applied(long revision) => _follower.WaitForRevisionAsync(revision, Token).WaitAsync(TimeSpan.FromSeconds(20), Token);
+    private async Task<PoolerFollowerState> Applied(long revision)
+    {
+        await Eventually.TrueAsync(() => _follower.State.Revision >= revision);
+        return _follower.State;
+    }
 
     private void Publish(string? address, long revision, Redirect? redirect = null) => _values.Writer.TryWrite(WantedTarget.Decide(
         new KeyedValue("/master", address, revision), new KeyedValue(StoreKeys.Redirect, redirect?.ToJson(), 1)));

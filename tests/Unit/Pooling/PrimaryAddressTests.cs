@@ -16,12 +16,12 @@ public sealed class PrimaryAddressTests
     [InlineData("[fe80::1%eth0]:65535", "fe80::1%eth0", 65535, "[fe80::1%eth0]:65535")]
     public void Reads_and_writes_the_published_form(string text, string host, int port, string canonical)
     {
-        var address = PrimaryAddress.Parse(text);
+        var address = Read(text);
 
         Assert.Equal(new PrimaryAddress(host, port), address);
         Assert.Equal(canonical, address.ToString());
-        Assert.Equal(address, PrimaryAddress.Parse(address.ToString()));
-        Assert.Equal(address, PrimaryAddress.Parse(address.ToHostAndPort()));
+        Assert.Equal(address, Read(address.ToString()));
+        Assert.Equal(address, Read(address.ToHostAndPort()));
     }
 
     [Theory]
@@ -47,6 +47,11 @@ public sealed class PrimaryAddressTests
     public void Refuses_anything_else(string? text)
     {
         Assert.False(PrimaryAddress.TryParse(text, out _));
-        Assert.Throws<FormatException>(() => PrimaryAddress.Parse(text!));
+    }
+
+    private static PrimaryAddress Read(string text)
+    {
+        Assert.True(PrimaryAddress.TryParse(text, out var address));
+        return address;
     }
 }

@@ -9,14 +9,6 @@ public sealed class RoleRuleTests
 
     // What is expected: the role and its candidates, one after the other where calls follow; "none" for nothing, and whatever comes after the last is not looked at.
     [Theory]
-    [InlineData("DQ-40", "Assume 2", "1V 2P", "none")]
-    [InlineData("DQ-41", "Assume 3", "1V 2P 3P", "Voter 3")]
-    [InlineData("DQ-42", "Assume 9", "1V 2V 3P", "none")]
-    [InlineData("DQ-43", "Assume 4", "1V 2V 3V-off 4S", "none")]
-    [InlineData("DQ-44", "Assume 4", "1V 2V 3V-off 4P", "Voter 4")]
-    [InlineData("DQ-45", "Assume 4", "1V 2V 3V 4P", "StandBy 4")]
-    [InlineData("DQ-46", "Assume 7", "1V 2V 3V 4S 5S 6S 7P", "none")]
-    [InlineData("DQ-47", "Assume 7", "1V 2V 3V 4S 5S 6S-off 7P", "StandBy 7")]
     [InlineData("DQ-48", "Handover 1", "1V", "none")]
     [InlineData("DQ-49", "Handover 1", "1V 2P", "Voter 2")]
     [InlineData("DQ-50", "Handover 3", "1V(0) 2V(1) 3V(2) 4S(0) 5S(1) 6S(2)", "Voter 6,4,5")]
@@ -43,7 +35,6 @@ public sealed class RoleRuleTests
     // Any number of voters, not only odd ones: two nodes that are asked for two make two.
     [InlineData(2, 3, "Adjust", "1V 2P", "Voter 2; none")]
     [InlineData(2, 3, "Adjust", "1V 2V", "none")]
-    [InlineData(2, 3, "Assume 2", "1V 2P", "Voter 2")]
     [InlineData(1, 1, "Adjust", "1V 2V 3P", "Spare 2; StandBy 2,3; none")]
     [InlineData(4, 0, "Adjust", "1V 2P 3P 4P 5P", "Voter 2,3,4,5; Voter 3,4,5; Voter 4,5; none")]
     // A domain that could be covered only by a voter too many is left: it would have to go again.
@@ -55,15 +46,12 @@ public sealed class RoleRuleTests
     [InlineData(3, 3, "Adjust", "1V 2V-never 3P", "Voter 3; StandBy 2; none")]
     [InlineData(3, 3, "Adjust", "1V 2P-never 3P-never", "StandBy 2,3; StandBy 3; none")]
     [InlineData(2, 0, "Adjust", "1V 2V-off-never", "Spare 2; none")]
-    [InlineData(3, 3, "Assume 4", "1V 2V 3P 4P-never", "StandBy 4")]
-    [InlineData(3, 0, "Assume 4", "1V 2V 3V 4P-never", "none")]
     [InlineData(3, 3, "Handover 2", "1V 2V 3P-never 4S-never", "none")]
     [InlineData(3, 3, "Handover 2", "1V 2S 3P-never 4S", "StandBy 3")]
     // Out of service: no voter, counted nowhere, and otherwise left alone.
     [InlineData(3, 3, "Adjust", "1V 2V-away 3P", "Voter 3; StandBy 2; none")]
     [InlineData(2, 1, "Adjust", "1V 2V 3S-away 4P", "StandBy 4; none")]
     [InlineData(2, 1, "Adjust", "1V 2V 3S-off-away 4S 5P-away", "none")]
-    [InlineData(3, 3, "Assume 4", "1V 2V 3P 4P-away", "none")]
     [InlineData(3, 3, "Handover 2", "1V 2S 3P-away", "none")]
     // On its way out: nothing is left to it, once its place is taken where somebody can take it.
     [InlineData(3, 3, "Adjust", "1V 2V 3V-leaving 4S", "Voter 4; Spare 3; none")]
@@ -103,7 +91,6 @@ public sealed class RoleRuleTests
         {
             var decision = call.Split(' ') switch
             {
-                ["Assume", var self] => RoleRule.Assume(members, request, self),
                 ["Handover", var self] => RoleRule.Handover(members, self),
                 _ => RoleRule.Adjust(members, request),
             };
