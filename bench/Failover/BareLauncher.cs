@@ -14,7 +14,7 @@ internal sealed class BareLauncher : IPlaygroundLauncher
     public Task LaunchAsync(PlaygroundRun run, CancellationToken cancellationToken) => Task.WhenAll(run.State.Servers.Select(async server =>
     {
         await using var postgres = ReadyCheck.Open(run, server);
-        await postgres.StartAsync(cancellationToken);
+        await postgres.Process.StartAsync(cancellationToken);
     }));
 
     public Task<string?> FindMissingAsync(PlaygroundRun run, CancellationToken cancellationToken) => Task.FromResult<string?>(null);

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Globalization;
 using Npgsql;
 using PgCluster.Bench.Hosts;
-using PgCluster.Engine.Measurement;
 using PgCluster.Playground;
 using PgCluster.Playground.Hosts;
 

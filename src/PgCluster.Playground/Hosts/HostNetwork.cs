@@ -25,8 +25,6 @@ internal sealed class HostNetwork
     /// <summary>The network of all hosts.</summary>
     internal const string Network = "198.18.0.0/24";
 
-    // A station that nobody is: the bridge carries frames for it to everybody, and everybody drops them.
-    private const string Nobody = "02:00:c6:12:ff:ff";
     private const int FirstHost = 11;
 
     // Whoever uses a part of it for something else is not to lose that.
@@ -34,12 +32,10 @@ internal sealed class HostNetwork
 
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);
 
-    private readonly List<NamespaceHost> _hosts = [];
-    private readonly HashSet<(NamespaceHost From, NamespaceHost To)> _cuts = [];
     private readonly Lock _gate = new();
     private HostNetworkState _state;
 
-    private HostNetwork(string root, HostNetworkState state, TimeProvider time)
+    internal HostNetwork(string root, HostNetworkState state, TimeProvider time)
     {
         Root = root;
         _state = state;
@@ -53,7 +49,7 @@ internal sealed class HostNetwork
 
     internal TimeProvider Time { get; }
 
-    internal IReadOnlyList<NamespaceHost> Hosts => _hosts;
+    internal List<NamespaceHost> Hosts { get; } = [];
 
     internal ProcessIdentity Hub => _state.Hub!.Identity;
 
@@ -100,18 +96,11 @@ internal sealed class HostNetwork
         }
     }
 
-    /// <summary>A set that another process made; for a process that adds its hosts from inside the bridge's namespace.</summary>
-    /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundNotFound"/>.</exception>
-    internal static HostNetwork Open(string root, TimeProvider time) =>
-        HostNetworkState.TryRead(root) is { Hub: not null } state
-            ? new HostNetwork(root, state, time)
-            : throw new PgClusterException(Reason.PlaygroundNotFound, $"No hosts are in {root}.") { Target = root };
-
     /// <summary>Adds a host and switches it on. What it has written is kept when it is switched off, but not when the set is taken away.</summary>
     internal async Task<NamespaceHost> AddAsync(HostOptions options, CancellationToken cancellationToken)
     {
         PlaygroundName.Validate(options.Name);
-        var number = Enumerable.Range(FirstHost, 200).First(free => _hosts.All(other => other.Number != free));
+        var number = Enumerable.Range(FirstHost, 200).First(free => Hosts.All(other => other.Number != free));
         var host = new NamespaceHost(this, options, number);
         Directory.CreateDirectory(host.Disk);
         List<string> limits = [string.Create(CultureInfo.InvariantCulture, $"size={options.DiskMegabytes}m"), "mode=755"];
@@ -121,8 +110,8 @@ internal sealed class HostNetwork
         }
 
         await RunAtHubAsync("mount", "-t", "tmpfs", "-o", string.Join(',', limits), "tmpfs", host.Disk);
-        _hosts.Add(host);
-        await host.PowerOnAsync(cancellationToken);
+        Hosts.Add(host);
+        await host.CreateAsync(cancellationToken);
         return host;
     }
 
@@ -169,16 +158,6 @@ internal sealed class HostNetwork
     /// <summary>Directory of a host's disk, whether it is there yet or not.</summary>
     internal string DiskOf(string host) => Path.Combine(Root, host);
 
-    /// <summary>Switches a host off and takes it away with its disk.</summary>
-    internal async Task DiscardAsync(NamespaceHost host, CancellationToken cancellationToken)
-    {
-        await host.PowerOffAsync(cancellationToken);
-        await HealAsync(cut => cut.From == host || cut.To == host);
-        _hosts.Remove(host);
-        await RunAtHubAsync("umount", host.Disk);
-        Directory.Delete(host.Disk);
-    }
-
     /// <summary>The same command, run in the bridge's namespace, from where every host and every disk can be reached. The directory it starts in is the root.</summary>
     internal ProgramCommand AtHub(ProgramCommand command) => At(Hub, command);
 
@@ -189,45 +168,10 @@ internal sealed class HostNetwork
         Arguments = [.. Target(hub.Pid), "--net", "--mount", "--", command.FileName, .. command.Arguments],
     };
 
-    /// <summary>Everything that <paramref name="from"/> sends to <paramref name="to"/> is lost from now on, without a word; the other direction goes on.</summary>
-    internal async Task CutOneWayAsync(NamespaceHost from, NamespaceHost to)
-    {
-        lock (_gate)
-        {
-            _cuts.Add((from, to));
-        }
-
-        if (from.IsOn)
-        {
-            await from.SendToAsync(to, Nobody);
-        }
-    }
-
-    /// <summary>Nothing passes between the two any more, in either direction.</summary>
-    internal async Task CutAsync(NamespaceHost one, NamespaceHost other)
-    {
-        await CutOneWayAsync(one, other);
-        await CutOneWayAsync(other, one);
-    }
-
-    /// <summary>Takes every cut back and plugs every cable in.</summary>
-    internal async Task HealAsync()
-    {
-        await HealAsync(_ => true);
-        foreach (var host in _hosts.Where(host => host.IsOn))
-        {
-            await host.PlugAsync();
-        }
-    }
-
     /// <summary>Ends everything that runs in it and deletes it.</summary>
     /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/>.</exception>
     internal Task RemoveAsync(CancellationToken cancellationToken) =>
         HostNetworkRemoval.RunAsync(Root, HostNetworkState.TryRead(Root) ?? _state, Time, cancellationToken);
-
-    /// <inheritdoc cref="HostNetworkRemoval.RunAbandonedAsync"/>
-    internal static Task<IReadOnlyList<string>> RemoveAbandonedAsync(HostNetworkOptions options, TimeProvider time, CancellationToken cancellationToken) =>
-        HostNetworkRemoval.RunAbandonedAsync(BaseDirectory(options), time, cancellationToken);
 
     internal static string[] Target(int pid) => ["--target", pid.ToString(CultureInfo.InvariantCulture)];
 
@@ -246,40 +190,7 @@ internal sealed class HostNetwork
         }
     }
 
-    /// <summary>After a host came up: what it may not reach is lost again.</summary>
-    internal async Task RenewCutsAsync(NamespaceHost host)
-    {
-        foreach (var (_, to) in Cuts(cut => cut.From == host))
-        {
-            await host.SendToAsync(to, Nobody);
-        }
-    }
-
-    private async Task HealAsync(Func<(NamespaceHost From, NamespaceHost To), bool> isMeant)
-    {
-        foreach (var (from, to) in Cuts(isMeant))
-        {
-            if (from.IsOn)
-            {
-                await from.SendToAsync(to, null);
-            }
-
-            lock (_gate)
-            {
-                _cuts.Remove((from, to));
-            }
-        }
-    }
-
-    private List<(NamespaceHost From, NamespaceHost To)> Cuts(Func<(NamespaceHost From, NamespaceHost To), bool> isMeant)
-    {
-        lock (_gate)
-        {
-            return [.. _cuts.Where(isMeant)];
-        }
-    }
-
-    private static string BaseDirectory(HostNetworkOptions options) => Path.GetFullPath(options.BaseDirectory ?? "/var/tmp/pgcluster-hosts");
+    internal static string BaseDirectory(HostNetworkOptions options) => Path.GetFullPath(options.BaseDirectory ?? "/var/tmp/pgcluster-hosts");
 
     private async Task StartHubAsync(CancellationToken cancellationToken)
     {

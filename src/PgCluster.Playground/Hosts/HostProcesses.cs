@@ -36,8 +36,6 @@ internal static class HostProcesses
     internal static ProcessIdentity? OnlyChildOf(int pid) =>
         ProcessStat.AllPids().Where(child => ProcessStat.Read(child)?.ParentPid == pid).Select(ProcessIdentity.Find).FirstOrDefault(child => child is not null);
 
-    internal static bool IsStopped(ProcessIdentity process) => ProcessStat.Read(process.Pid) is not { State: not ('T' or 't') } || !process.IsRunning;
-
     private static int InnerPid(int pid)
     {
         try

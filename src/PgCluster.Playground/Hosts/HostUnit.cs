@@ -21,7 +21,7 @@ internal sealed class HostUnit(string name, NamespaceHost host, ProgramCommand c
     internal string LogFile => logFile;
 
     /// <summary>The process that was started: the program itself, or what starts it again; null while it is to stay down.</summary>
-    internal ProcessIdentity? Started { get; private set; }
+    internal ProcessIdentity? Started { get; set; }
 
     /// <summary>The program as it runs now; null while it does not.</summary>
     internal ProcessIdentity? Process => Started is { } started ? ProgramOf(started) : null;
@@ -34,28 +34,6 @@ internal sealed class HostUnit(string name, NamespaceHost host, ProgramCommand c
             Arguments = ["-c", Loop, "unit-" + name, delay.ToString(CultureInfo.InvariantCulture), command.FileName, .. command.Arguments],
         },
         logFile, cancellationToken);
-
-    /// <summary>SIGKILL for it, and nobody starts it again. It is gone when this returns, and with it what it listened on.</summary>
-    internal async Task StopAsync(CancellationToken cancellationToken)
-    {
-        var process = Process;
-        Started?.Signal(UnixSignal.Kill);
-        Started = null;
-        if (process is { } program)
-        {
-            program.Signal(UnixSignal.Kill);
-            await program.WaitForExitAsync(host.Time, cancellationToken);
-        }
-    }
-
-    /// <summary>A signal for the program; one that does not run is an error.</summary>
-    internal void Signal(UnixSignal signal)
-    {
-        if (Process is not { } process || !process.Signal(signal))
-        {
-            throw new InvalidOperationException($"{name} does not run");
-        }
-    }
 
     /// <summary>The program of a unit that was started as this process; null while it does not run.</summary>
     internal static ProcessIdentity? ProgramOf(ProcessIdentity started)

@@ -9,9 +9,6 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan Again = TimeSpan.FromMilliseconds(5);
 
-    private string _space = "";
-    private ProcessIdentity? _init;
-
     internal string Name => options.Name;
 
     /// <summary>What its address ends with.</summary>
@@ -23,16 +20,24 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
     /// <summary>Directory of its disk, the same inside and at the hub.</summary>
     internal string Disk { get; } = network.DiskOf(options.Name);
 
+    internal HostNetwork Network => network;
+
+    /// <summary>Its namespace of process ids.</summary>
+    internal string Space { get; private set; } = "";
+
+    /// <summary>Its first process; null before it was created.</summary>
+    internal ProcessIdentity? Init { get; private set; }
+
     internal TimeProvider Time => network.Time;
 
     /// <summary>True while it has power.</summary>
-    internal bool IsOn => _init is { IsRunning: true };
+    internal bool IsOn => Init is { IsRunning: true };
 
     /// <summary>Every process in it but the first; empty when it is off.</summary>
-    internal IReadOnlyList<ProcessIdentity> Processes => IsOn ? [.. HostProcesses.In(_space).Where(process => process != _init)] : [];
+    internal IReadOnlyList<ProcessIdentity> Processes => IsOn ? [.. HostProcesses.In(Space).Where(process => process != Init)] : [];
 
     // Names of interfaces have at most 15 characters, and the bridge's end is only seen in the hub's namespace.
-    private string Port => string.Create(CultureInfo.InvariantCulture, $"host{Number}");
+    internal string Port => string.Create(CultureInfo.InvariantCulture, $"host{Number}");
 
     // One that stays: its peers' address tables would keep a dead one after a power cut.
     private string Mac => string.Create(CultureInfo.InvariantCulture, $"02:00:c6:12:00:{Number:x2}");
@@ -62,75 +67,13 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
         var number = await RunAsync(
             command with { FileName = "/bin/sh", Arguments = ["-c", HostScripts.Start, "start", logFile, command.FileName, .. command.Arguments] },
             cancellationToken);
-        return HostProcesses.Find(_space, int.Parse(number, CultureInfo.InvariantCulture)) ?? throw new PgClusterException(
+        return HostProcesses.Find(Space, int.Parse(number, CultureInfo.InvariantCulture)) ?? throw new PgClusterException(
             Reason.PlaygroundFailed, $"{command.FileName} ended at once on {Name}. Its log says:\n{LogTail.Read(logFile)}") { Target = Name };
     }
 
-    /// <summary>Stops every process in it, as a machine that hangs; they are stopped when this returns.</summary>
-    internal async Task FreezeAsync(CancellationToken cancellationToken)
+    /// <summary>Creates its namespaces and its cable. Nothing runs in it yet.</summary>
+    internal async Task CreateAsync(CancellationToken cancellationToken)
     {
-        var began = Time.GetTimestamp();
-
-        // Again, until nobody is left who could have started another one in between.
-        while (HostProcesses.In(_space).Where(process => !HostProcesses.IsStopped(process)).ToList() is { Count: > 0 } running)
-        {
-            foreach (var process in running)
-            {
-                process.Signal(UnixSignal.Stop);
-            }
-
-            if (Time.GetElapsedTime(began) > Budget)
-            {
-                throw new PgClusterException(Reason.PlaygroundFailed, $"{running.Count} processes of {Name} do not stop.") { Target = Name };
-            }
-
-            await Task.Delay(TimeSpan.FromMilliseconds(1), Time, cancellationToken);
-        }
-    }
-
-    /// <summary>Lets every process in it go on.</summary>
-    internal void Thaw()
-    {
-        foreach (var process in HostProcesses.In(_space))
-        {
-            process.Signal(UnixSignal.Continue);
-        }
-    }
-
-    /// <summary>Pulls its cable: nothing passes from it or to it, and nobody is told.</summary>
-    internal Task UnplugAsync() => network.RunAtHubAsync("ip", "link", "set", Port, "down");
-
-    /// <summary>Plugs its cable in.</summary>
-    internal Task PlugAsync() => network.RunAtHubAsync("ip", "link", "set", Port, "up");
-
-    /// <summary>Cuts its power: no process has another word, no connection ends. Its disk stays.</summary>
-    internal async Task PowerOffAsync(CancellationToken cancellationToken)
-    {
-        if (_init is not { } init || !init.IsRunning)
-        {
-            return;
-        }
-
-        // First the cable, else the kernel would end its connections in an orderly way.
-        await UnplugAsync();
-        init.Signal(UnixSignal.Kill);
-        await init.WaitForExitAsync(Time, cancellationToken);
-
-        // The kernel takes the port away with the dead namespace, but only when it has time for it; the same one is to be had at once.
-        await ProgramRunner.RunAsync(
-            network.AtHub(new ProgramCommand("ip", ["link", "delete", Port])), Budget, Time, cancellationToken);
-        _init = null;
-        network.Save(this, null);
-    }
-
-    /// <summary>Switches it on: nothing runs in it yet, and of what was written only its disk is there.</summary>
-    internal async Task PowerOnAsync(CancellationToken cancellationToken)
-    {
-        if (IsOn)
-        {
-            return;
-        }
-
         var log = Path.Combine(network.Root, Name + ".log");
         using var unshare = await DetachedProcess.StartAsync(
             network.AtHub(new ProgramCommand(
@@ -147,26 +90,18 @@ internal sealed class NamespaceHost(HostNetwork network, HostOptions options, in
         var init = await UntilAsync(() => HostProcesses.OnlyChildOf(unshare.Id), log, cancellationToken);
         network.Save(this, init);
         await UntilAsync(() => File.Exists(string.Create(CultureInfo.InvariantCulture, $"/proc/{init.Pid}/root/run/host-is-up")) ? init : null, log, cancellationToken);
-        _space = HostProcesses.NamespaceOf(init.Pid)!;
-        _init = init;
+        Space = HostProcesses.NamespaceOf(init.Pid)!;
+        Init = init;
         await network.RunAtHubAsync(
             "ip", "link", "add", Port, "type", "veth", "peer", "name", "eth0", "address", Mac, "netns", init.Pid.ToString(CultureInfo.InvariantCulture));
         await RunAsync(new ProgramCommand("ip", ["address", "add", Address + "/24", "dev", "eth0"]), cancellationToken);
         await RunAsync(new ProgramCommand("ip", ["link", "set", "eth0", "up"]), cancellationToken);
         await network.RunAtHubAsync("ip", "link", "set", Port, "master", "br0", "up");
-        await network.RenewCutsAsync(this);
     }
-
-    /// <summary>Sends what is meant for a peer to another station; null for the peer itself again.</summary>
-    internal Task SendToAsync(NamespaceHost peer, string? station) => RunAsync(
-        new ProgramCommand("ip", station is null
-            ? ["neighbour", "delete", peer.Address, "dev", "eth0"]
-            : ["neighbour", "replace", peer.Address, "lladdr", station, "nud", "permanent", "dev", "eth0"]),
-        CancellationToken.None);
 
     private ProgramCommand Inside(ProgramCommand command)
     {
-        var init = _init ?? throw new PgClusterException(Reason.PlaygroundFailed, $"{Name} is switched off.") { Target = Name };
+        var init = IsOn ? Init!.Value : throw new PgClusterException(Reason.PlaygroundFailed, $"{Name} is switched off.") { Target = Name };
 
         // Entering needs root; who the program runs as is decided inside.
         var (program, arguments) = command.Account?.Wrap(command.FileName, command.Arguments) ?? (command.FileName, command.Arguments);

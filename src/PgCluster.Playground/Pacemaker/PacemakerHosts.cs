@@ -1,6 +1,7 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Pacemaker;
 using PgCluster.Playground.Hosts;
 
 namespace PgCluster.Playground.Pacemaker;
@@ -9,25 +10,23 @@ namespace PgCluster.Playground.Pacemaker;
 /// A cluster that Pacemaker holds together, on hosts of its own: Corosync, Pacemaker, PostgreSQL under ocf:heartbeat:pgsql and PgBouncer on each database host, etcd on the first of them, PgBouncer on the
 /// application's. Everything is reached through the hosts themselves, so it can be used from any network and mount namespace.
 /// </summary>
-internal sealed partial class PacemakerHosts
+internal sealed class PacemakerHosts
 {
     private const UnixFileMode ReadableByAll = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
     private const double RestartDelay = 1;
 
     // As their systemd units have it.
     private const int Niceness = -10;
-    private const int ServerPort = 5432;
+    internal const int ServerPort = 5432;
     private const int PoolerPort = 6432;
     private const int AgentPort = 7432;
     private const int HttpPort = 8432;
 
     private static readonly TimeSpan Budget = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan Look = TimeSpan.FromMilliseconds(250);
+    internal static readonly TimeSpan Look = TimeSpan.FromMilliseconds(250);
 
     private readonly PacemakerHostsOptions _options;
     private readonly BaseDirectory _home;
-    private readonly PlaygroundPrograms _programs = PlaygroundPrograms.Find();
-    private readonly OsAccount _account = OsAccount.Find("postgres")!;
     private readonly List<HostUnit> _units = [];
     private (string Program, string[] First) _agent;
 
@@ -46,7 +45,7 @@ internal sealed partial class PacemakerHosts
             Id = network.Name,
             Name = options.Name ?? network.Name,
             BootId = BootId.Current,
-            UserId = _account.UserId,
+            UserId = Account.UserId,
             CreatedAt = network.Time.GetUtcNow(),
             Manager = ClusterManager.Pacemaker,
             Synchronous = true,
@@ -59,6 +58,10 @@ internal sealed partial class PacemakerHosts
     }
 
     internal HostNetwork Network { get; }
+
+    internal PlaygroundPrograms Programs { get; } = PlaygroundPrograms.Find();
+
+    internal OsAccount Account { get; } = OsAccount.Find("postgres")!;
 
     internal PacemakerPaths Paths { get; }
 
@@ -75,13 +78,6 @@ internal sealed partial class PacemakerHosts
     /// <summary>The configuration of agents, proxies and clients.</summary>
     internal string ConfigFile => Paths.Cluster.Config;
 
-    /// <summary>libpq URI of the application's PgBouncer.</summary>
-    internal string ClientUri => PlaygroundAccess.ClientUri(State, State.Poolers[^1]);
-
-    internal NamespaceHost Host(string node) => DatabaseHosts.Single(host => host.Name == node);
-
-    internal HostUnit Unit(string name) => _units.Single(unit => unit.Name == name);
-
     /// <summary>Makes hosts and files and starts everything; Pacemaker has not yet promoted anybody when this returns.</summary>
     /// <param name="progress">Told what is being done.</param>
     /// <param name="cancellationToken">Ends it; who made the hosts takes them away.</param>
@@ -91,7 +87,7 @@ internal sealed partial class PacemakerHosts
         PacemakerPrograms.Check();
         Paths.Cluster.Validate();
         _home.Prepare();
-        var templates = new ServerTemplate(_home, _programs, Network.Time);
+        var templates = new ServerTemplate(_home, Programs, Network.Time);
         var template = await templates.GetAsync(progress, cancellationToken);
         MakeShared();
         progress?.Report("Making the hosts");
@@ -107,6 +103,41 @@ internal sealed partial class PacemakerHosts
         await Task.WhenAll(DatabaseHosts.Append(Application).Select(host => StartUnitsAsync(host, cancellationToken)));
     }
 
+    /// <summary>Who is what when all is well; null and what is amiss otherwise.</summary>
+    internal async Task<(PacemakerRoles? Roles, string Amiss)> LookAsync(CancellationToken cancellationToken)
+    {
+        var amiss = "no host is on";
+        foreach (var host in DatabaseHosts.Where(host => host.IsOn))
+        {
+            try
+            {
+                var roles = PacemakerRoles.Of(await ReadAsync(host, cancellationToken));
+                amiss = string.Join("; ", roles.Servers.Select(server => $"{server.Node.Name}: {server.Evidence}"));
+                return roles.Servers.Count == DatabaseHosts.Count && roles.Primary is not null && roles.Synchronous is not null
+                    && roles.Servers.All(server => server.Role == NodeRole.Primary || server.SyncState is SyncState.Sync or SyncState.Potential or SyncState.Async)
+                    ? (roles, "")
+                    : (null, amiss);
+            }
+            catch (PgClusterException e)
+            {
+                // Not up yet, or on the side without quorum: another host may know more.
+                amiss = e.Message;
+            }
+        }
+
+        return (null, amiss);
+    }
+
+    /// <summary>What a host's Pacemaker says now.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/>: it does not answer.</exception>
+    internal static async Task<Cib> ReadAsync(NamespaceHost host, CancellationToken cancellationToken) =>
+        Cib.Parse(await RunAsync(host, PacemakerPrograms.CibAdmin, ["--query", "--local"], cancellationToken));
+
+    /// <summary>Runs a program on a host as root and returns its output.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.PlaygroundFailed"/>: its exit code is not 0.</exception>
+    internal static Task<string> RunAsync(NamespaceHost host, string program, IReadOnlyList<string> arguments, CancellationToken cancellationToken) =>
+        host.RunAsync(new ProgramCommand(program, arguments) { WorkingDirectory = "/" }, cancellationToken);
+
     /// <summary>What was started, to be written down.</summary>
     internal IReadOnlyList<PlaygroundState.StartedProcess> Processes() =>
         [.. _units.Where(unit => unit.Started is not null).Select(unit => new PlaygroundState.StartedProcess(unit.Name, unit.Started!.Value.Pid, unit.Started.Value.StartTicks, unit.LogFile))];
@@ -117,9 +148,9 @@ internal sealed partial class PacemakerHosts
     /// <summary>The resource agents' functions without their defect; there where the installed ones have it.</summary>
     private string Functions => Path.Combine(Network.Root, "ocf-shellfuncs");
 
-    private static string PacemakerUnit(string node) => "pacemaker-" + node;
+    internal static string PacemakerUnit(string node) => "pacemaker-" + node;
 
-    private static string CorosyncUnit(string node) => "corosync-" + node;
+    internal static string CorosyncUnit(string node) => "corosync-" + node;
 
     /// <summary>What all hosts see: on the disk of this machine, in directories that exist before a host comes up.</summary>
     private void MakeShared()
@@ -132,7 +163,7 @@ internal sealed partial class PacemakerHosts
         }
 
         // In the hosts' own directory, which is root's: root reads them.
-        DurableFile.Write(Groups, PacemakerFiles.WithMember(File.ReadAllText(PacemakerPaths.GroupFile), PacemakerPrograms.Group, _account.Name), ReadableByAll);
+        DurableFile.Write(Groups, PacemakerFiles.WithMember(File.ReadAllText(PacemakerPaths.GroupFile), PacemakerPrograms.Group, Account.Name), ReadableByAll);
         if (OcfFunctions.Repair(File.ReadAllText(OcfFunctions.Installed)) is { } repaired)
         {
             DurableFile.Write(Functions, repaired, ReadableByAll);
@@ -178,7 +209,7 @@ internal sealed partial class PacemakerHosts
         new HostOptions(name)
         {
             DiskMegabytes = _options.DiskMegabytes,
-            DiskOwner = _account,
+            DiskOwner = Account,
             PrivateDirectories = [Paths.Cluster.Sockets],
             Mounts =
             [
@@ -192,7 +223,7 @@ internal sealed partial class PacemakerHosts
     private async Task WriteConfigurationAsync(CancellationToken cancellationToken)
     {
         PlaygroundAccess.WriteCertificates(State, Paths.Cluster, Network.Time, Write);
-        var config = PlaygroundFiles.Cluster(State, Paths.Cluster, _programs);
+        var config = PlaygroundFiles.Cluster(State, Paths.Cluster, Programs);
         config = PlaygroundFiles.With(_options.Settings, config with
         {
             Tls = PlaygroundAccess.Certificates(Paths.Cluster),
@@ -200,7 +231,7 @@ internal sealed partial class PacemakerHosts
         });
         Write(ConfigFile, ConfigRenderer.Render(config, comments: true));
         PlaygroundAccess.WritePasswords(State, Paths.Cluster, Write);
-        var version = await _programs.PgBouncerVersionAsync(Network.Time, cancellationToken);
+        var version = await Programs.PgBouncerVersionAsync(Network.Time, cancellationToken);
         foreach (var pooler in State.Poolers)
         {
             // The file with its process id goes with the power, as one in /run does.
@@ -213,7 +244,7 @@ internal sealed partial class PacemakerHosts
         if (_options.Agents)
         {
             _agent = await AgentProgram.PrepareAsync(
-                _options.AgentExecutable ?? AgentProgram.FindBesideProgram(), _account, Paths.Cluster.Of("agent"), Network.Time, cancellationToken);
+                _options.AgentExecutable ?? AgentProgram.FindBesideProgram(), Account, Paths.Cluster.Of("agent"), Network.Time, cancellationToken);
         }
     }
 
@@ -221,9 +252,9 @@ internal sealed partial class PacemakerHosts
     private async Task PrepareAsync(NamespaceHost host, string template, CancellationToken cancellationToken)
     {
         var server = State.Servers.Single(server => server.Name == host.Name);
-        await host.RunAsync(new ProgramCommand("cp", ["-a", "--reflink=auto", template, Paths.DataDirectory]) { Account = _account, WorkingDirectory = "/" }, cancellationToken);
+        await host.RunAsync(new ProgramCommand("cp", ["-a", "--reflink=auto", template, Paths.DataDirectory]) { Account = Account, WorkingDirectory = "/" }, cancellationToken);
         await host.WriteAsync(
-            Path.Combine(Paths.DataDirectory, "postgresql.conf"), PlaygroundFiles.PostgresConf(State, Paths.Cluster, server), _account, "600", cancellationToken);
+            Path.Combine(Paths.DataDirectory, "postgresql.conf"), PlaygroundFiles.PostgresConf(State, Paths.Cluster, server), Account, "600", cancellationToken);
         await host.WriteAsync(Path.Combine(PacemakerPaths.CorosyncDirectory, "corosync.conf"), PacemakerFiles.Corosync(State), null, "644", cancellationToken);
 
         // Whoever is the first to come up begins with it; so do the others, and it is the same.
@@ -232,7 +263,7 @@ internal sealed partial class PacemakerHosts
             host, "install",
             ["-d", "-m", "750", "-o", PacemakerPrograms.User, "-g", PacemakerPrograms.Group, PacemakerPaths.CibDirectory, PacemakerPaths.CoreDirectory], cancellationToken);
         await host.WriteAsync(
-            Path.Combine(PacemakerPaths.CibDirectory, "cib.xml"), PacemakerFiles.Cib(State, Paths, _programs.PostgresBin), owner, "600", cancellationToken);
+            Path.Combine(PacemakerPaths.CibDirectory, "cib.xml"), PacemakerFiles.Cib(State, Paths, Programs.PostgresBin), owner, "600", cancellationToken);
     }
 
     private void AddUnits()
@@ -241,10 +272,10 @@ internal sealed partial class PacemakerHosts
         {
             if (State.Etcd.FirstOrDefault(member => member.Host == host.Address) is { } member)
             {
-                Add(member.Name, host, "etcd", _programs.Etcd, EtcdArguments.Of(State.Etcd, member, Path.Combine(host.Disk, "etcd"), State.Name, State.Tls ? PlaygroundAccess.Certificates(Paths.Cluster) : null));
+                Add(member.Name, host, "etcd", Programs.Etcd, EtcdArguments.Of(State.Etcd, member, Path.Combine(host.Disk, "etcd"), State.Name, State.Tls ? PlaygroundAccess.Certificates(Paths.Cluster) : null));
             }
 
-            Add("pgbouncer-" + pooler.Name, host, "pgbouncer", _programs.PgBouncer, [Paths.Cluster.PoolerConfig(pooler.Name)]);
+            Add("pgbouncer-" + pooler.Name, host, "pgbouncer", Programs.PgBouncer, [Paths.Cluster.PoolerConfig(pooler.Name)]);
             if (pooler.Node.Length > 0)
             {
                 AddDaemon(CorosyncUnit(host.Name), host, "corosync", PacemakerPrograms.Corosync, ["-f"], []);
@@ -273,7 +304,7 @@ internal sealed partial class PacemakerHosts
         var environment = PlaygroundRun.CleanEnvironment(Paths.Cluster.Root);
         environment["PATH"] = $"{Environment.GetEnvironmentVariable("PATH")}:/usr/sbin:/usr/bin:/sbin:/bin";
         _units.Add(new HostUnit(
-            name, host, new ProgramCommand(program, arguments) { Account = _account, WorkingDirectory = "/", Environment = environment, Niceness = niceness }, RestartDelay, Paths.Log(host.Name, log)));
+            name, host, new ProgramCommand(program, arguments) { Account = Account, WorkingDirectory = "/", Environment = environment, Niceness = niceness }, RestartDelay, Paths.Log(host.Name, log)));
     }
 
     /// <summary>A daemon of root's that nobody starts again.</summary>
@@ -287,7 +318,7 @@ internal sealed partial class PacemakerHosts
         _units.Add(new HostUnit(name, host, new ProgramCommand(program, arguments) { WorkingDirectory = "/", Environment = environment }, null, Paths.Log(host.Name, log)));
     }
 
-    private async Task StartUnitsAsync(NamespaceHost host, CancellationToken cancellationToken)
+    internal async Task StartUnitsAsync(NamespaceHost host, CancellationToken cancellationToken)
     {
         foreach (var unit in _units.Where(unit => unit.Host == host))
         {
@@ -300,7 +331,7 @@ internal sealed partial class PacemakerHosts
     }
 
     /// <summary>Until it answers: Pacemaker ends when it does not.</summary>
-    private async Task WaitForCorosyncAsync(HostUnit unit, CancellationToken cancellationToken)
+    internal async Task WaitForCorosyncAsync(HostUnit unit, CancellationToken cancellationToken)
     {
         var began = Network.Time.GetTimestamp();
         while (true)

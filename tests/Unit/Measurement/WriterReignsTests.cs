@@ -1,4 +1,4 @@
-using PgCluster.Engine.Measurement;
+using PgCluster.Bench.Faults;
 
 namespace PgCluster.Tests.Unit.Measurement;
 

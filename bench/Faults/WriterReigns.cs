@@ -1,4 +1,4 @@
-namespace PgCluster.Engine.Measurement;
+namespace PgCluster.Bench.Faults;
 
 /// <summary>
 /// Which nodes took writes when, seen by somebody who writes to each of them directly. A write that was answered happened somewhere between its sending and
