@@ -28,7 +28,7 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
     private EtcdServer Server => fixture.Server;
 
     [Fact]
-    public async Task PG28_CompareAndUpdate_creates_an_absent_key()
+    public async Task CompareAndUpdate_creates_an_absent_key()
     {
         await using var store = Server.Connect();
         var update = await store.CompareAndUpdateAsync("/master", "10.0.0.1", Token);
@@ -36,7 +36,7 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
     }
 
     [Fact]
-    public async Task PG28_CompareAndUpdate_leaves_the_record_of_an_equal_value_as_it_is()
+    public async Task CompareAndUpdate_leaves_the_record_of_an_equal_value_as_it_is()
     {
         await using var store = Server.Connect();
         var created = await store.CompareAndUpdateAsync("/master", "10.0.0.1", Token);
@@ -46,7 +46,7 @@ public sealed class EtcdStoreTests(EtcdServerFixture fixture) : IClassFixture<Et
     }
 
     [Fact]
-    public async Task PG28_CompareAndUpdate_gives_another_value_a_higher_mod_revision()
+    public async Task CompareAndUpdate_gives_another_value_a_higher_mod_revision()
     {
         await using var store = Server.Connect();
         var created = await store.CompareAndUpdateAsync("/master", "10.0.0.1", Token);

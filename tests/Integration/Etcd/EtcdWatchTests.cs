@@ -13,7 +13,7 @@ public sealed class EtcdWatchTests(EtcdServerFixture fixture) : IClassFixture<Et
     private EtcdServer Server => fixture.Server;
 
     [Fact]
-    public async Task PG12_A_key_set_to_the_target_after_the_watch_starts_is_seen()
+    public async Task A_key_set_to_the_target_after_the_watch_starts_is_seen()
     {
         await using var store = Server.Connect();
         await using var watch = await store.WatchAsync("/master", isPrefix: false, 0, Token);
@@ -23,7 +23,7 @@ public sealed class EtcdWatchTests(EtcdServerFixture fixture) : IClassFixture<Et
     }
 
     [Fact]
-    public async Task PG13_A_key_set_twice_to_other_values_never_shows_the_target()
+    public async Task A_key_set_twice_to_other_values_never_shows_the_target()
     {
         await using var store = Server.Connect();
         await using var watch = await store.WatchAsync("/master", isPrefix: false, 0, Token);

@@ -118,7 +118,7 @@ public sealed class KilledTests(ClusterLab lab)
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task PG_34_a_second_failover_is_not_resumed_by_the_expiry_of_the_first()
+    public async Task A_second_failover_is_not_resumed_by_the_expiry_of_the_first()
     {
         await lab.WaitUntilSoundAsync();
         var first = await lab.Cluster.SuspendPoolerAsync(await PoolerAsync("app"), "first", null, TimeSpan.FromSeconds(2), Token);

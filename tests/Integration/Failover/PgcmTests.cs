@@ -21,7 +21,7 @@ public sealed class PgcmTests(ClusterLab lab)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task PG_32_its_pipeline_moves_the_primary_and_no_client_notices()
+    public async Task The_pipeline_of_pgcm_moves_the_primary_and_no_client_notices()
     {
         await lab.WaitUntilSoundAsync();
         var synchronous = (await lab.Cluster.GetNodesAsync(Token)).Where(n => n.SyncState == SyncState.Quorum).ToArray();
@@ -60,7 +60,7 @@ public sealed class PgcmTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task PG_6_a_pause_without_time_is_DeadlineExceeded()
+    public async Task A_pause_without_time_is_DeadlineExceeded()
     {
         await lab.WaitUntilSoundAsync();
         using var agent = Agents()[0];
@@ -71,7 +71,7 @@ public sealed class PgcmTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task PG_4_a_pause_expires_and_PG_20_resuming_twice_is_no_error()
+    public async Task A_pause_expires_and_resuming_twice_is_no_error()
     {
         await lab.WaitUntilSoundAsync();
         using var agent = Agents()[0];
@@ -84,7 +84,7 @@ public sealed class PgcmTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task Migrate_without_the_lock_is_refused_and_PG_9_without_a_synchronous_standby_is_NotFound()
+    public async Task Migrate_without_the_lock_is_refused_and_without_a_synchronous_standby_is_NotFound()
     {
         await lab.WaitUntilSoundAsync();
         using var agent = Agents()[0];

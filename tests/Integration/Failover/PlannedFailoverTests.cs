@@ -45,7 +45,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task PG_30_etcd_names_the_primary_and_every_pooler_leads_to_it()
+    public async Task Etcd_names_the_primary_and_every_pooler_leads_to_it()
     {
         await lab.WaitUntilSoundAsync();
         foreach (var _ in Enumerable.Range(0, 2))
@@ -63,7 +63,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task PG_31_and_32_an_open_transaction_stops_a_failover_and_the_same_client_goes_on_after_the_next()
+    public async Task An_open_transaction_stops_a_failover_and_the_same_client_goes_on_after_the_next()
     {
         await lab.WaitUntilSoundAsync();
         var primary = await lab.PrimaryAsync();
@@ -132,7 +132,7 @@ public sealed class PlannedFailoverTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task PG_35_a_key_that_somebody_edits_or_deletes_is_published_again()
+    public async Task A_key_that_somebody_edits_or_deletes_is_published_again()
     {
         await lab.WaitUntilSoundAsync();
         var address = (await lab.Store.GetAsync("/master", Token))!.Value;

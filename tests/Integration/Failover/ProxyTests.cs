@@ -12,7 +12,7 @@ public sealed class ProxyTests(ClusterLab lab)
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task PG_27_the_stream_gives_what_is_there_and_then_each_change_until_it_is_cancelled()
+    public async Task The_stream_gives_what_is_there_and_then_each_change_until_it_is_cancelled()
     {
         await lab.Store.PutAsync("/it/stream", "initial", null, Token);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(Token);
@@ -36,7 +36,7 @@ public sealed class ProxyTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task PG_29_PgBouncer_follows_the_key()
+    public async Task PgBouncer_follows_the_key()
     {
         await lab.WaitUntilSoundAsync();
 

@@ -115,7 +115,7 @@ public sealed class UndoTests(ClusterLab lab)
     }
 
     [Fact]
-    public async Task PG_36_a_synchronous_standby_that_vanishes_after_the_preflight_stops_the_failover_before_the_primary_is_down()
+    public async Task A_synchronous_standby_that_vanishes_after_the_preflight_stops_the_failover_before_the_primary_is_down()
     {
         await lab.WaitUntilSoundAsync();
         var request = new FailoverRequest();

@@ -6,7 +6,7 @@ using PgCluster.Handoff;
 
 namespace PgCluster.Tests.Integration.Handoff;
 
-/// <summary>How processes find each other: tableroll's cases TR-12 and TR-18, and what lies in a directory that should not.</summary>
+/// <summary>How processes find each other, and what they do about stale files in their directory.</summary>
 public sealed class CoordinationTests : IAsyncDisposable
 {
     private readonly HandoffFolder _folder = new();
@@ -14,7 +14,7 @@ public sealed class CoordinationTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _folder.DisposeAsync();
 
     [Fact]
-    public async Task TR_12_the_owner_is_on_record_and_the_next_one_finds_it()
+    public async Task The_owner_is_on_record_and_the_next_one_finds_it()
     {
         await _folder.OwnerAsync("a", "--version", "1.0");
         Assert.Equal("a\n", await File.ReadAllTextAsync(_folder.OwnerFile, TestContext.Current.CancellationToken));
@@ -26,7 +26,7 @@ public sealed class CoordinationTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_12_waiting_for_the_lock_can_be_cancelled()
+    public async Task Waiting_for_the_lock_can_be_cancelled()
     {
         var first = _folder.Daemon("a");
         await first.SaysAsync("serving");
@@ -42,7 +42,7 @@ public sealed class CoordinationTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task TR_12_waiting_for_the_descriptors_can_be_cancelled()
+    public async Task Waiting_for_the_descriptors_can_be_cancelled()
     {
         var first = await _folder.OwnerAsync("a", "--echo", "api=127.0.0.1:0", "--hold", "StateOffered");
         var second = _folder.Daemon("b", "--echo", "api=127.0.0.1:0");
@@ -59,7 +59,7 @@ public sealed class CoordinationTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_18_a_socket_that_a_crash_left_does_not_keep_its_id_from_starting()
+    public async Task A_socket_that_a_crash_left_does_not_keep_its_id_from_starting()
     {
         var first = await _folder.OwnerAsync("a");
         await first.KillAsync();
@@ -73,7 +73,7 @@ public sealed class CoordinationTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_18_sockets_of_the_dead_are_swept_and_those_of_the_living_stay()
+    public async Task Sockets_of_the_dead_are_swept_and_those_of_the_living_stay()
     {
         var dead = await _folder.OwnerAsync("dead");
         await dead.KillAsync();

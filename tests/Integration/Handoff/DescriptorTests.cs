@@ -5,7 +5,7 @@ using PgCluster.Handoff;
 
 namespace PgCluster.Tests.Integration.Handoff;
 
-/// <summary>What goes from process to process: tableroll's cases TR-2, TR-11 and TR-13.</summary>
+/// <summary>The descriptors that pass from process to process.</summary>
 public sealed class DescriptorTests : IAsyncDisposable
 {
     private static readonly IPEndPoint AnyPort = new(IPAddress.Loopback, 0);
@@ -18,7 +18,7 @@ public sealed class DescriptorTests : IAsyncDisposable
     [InlineData(1, Traits = ["Run", "all"])]
     [InlineData(2, Traits = ["Run", "all"])]
     [InlineData(3)]
-    public async Task TR_2_what_was_added_without_an_error_is_there_after_a_takeover(int seed)
+    public async Task What_was_added_without_an_error_is_there_after_a_takeover(int seed)
     {
         var first = await _folder.OwnerAsync("a");
         first.Tell($"mutate {seed}");
@@ -35,7 +35,7 @@ public sealed class DescriptorTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task TR_11_600_listeners_are_handed_over_with_those_the_application_has_closed()
+    public async Task Six_hundred_listeners_are_handed_over_with_those_the_application_has_closed()
     {
         var first = await _folder.OwnerAsync("a");
         first.Tell("listen 600");
@@ -64,7 +64,7 @@ public sealed class DescriptorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_13_closing_or_removing_a_listener_keeps_the_path()
+    public async Task Closing_or_removing_a_listener_keeps_the_path()
     {
         var path = _folder.PathOf("api");
         var part = await _folder.PartAsync("a");
@@ -77,7 +77,7 @@ public sealed class DescriptorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_13_the_path_goes_with_the_listener_when_asked_to()
+    public async Task The_path_goes_with_the_listener_when_asked_to()
     {
         var path = _folder.PathOf("api");
         var part = await _folder.PartAsync("a");
@@ -89,7 +89,7 @@ public sealed class DescriptorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_13_a_path_that_a_dead_process_left_is_listened_on_again()
+    public async Task A_path_that_a_dead_process_left_is_listened_on_again()
     {
         var path = _folder.PathOf("api");
         var dead = _folder.Daemon("dead", "--echo", $"api={path}");
@@ -124,7 +124,7 @@ public sealed class DescriptorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_13_a_connection_and_a_pipe_survive_being_handed_over_and_the_old_process_letting_go()
+    public async Task A_connection_and_a_pipe_survive_being_handed_over_and_the_old_process_letting_go()
     {
         using var server = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         server.Bind(AnyPort);

@@ -6,7 +6,7 @@ using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Integration.Handoff;
 
-/// <summary>Processes that take over from one another: tableroll's cases TR-1 and TR-3 to TR-10.</summary>
+/// <summary>Processes that take over from one another. The scenarios of this folder are modelled on the tests of tableroll.</summary>
 public sealed class HandoffTests : IAsyncDisposable
 {
     private readonly HandoffFolder _folder = new();
@@ -14,7 +14,7 @@ public sealed class HandoffTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _folder.DisposeAsync();
 
     [Fact]
-    public async Task TR_1_a_request_that_runs_is_finished_by_the_old_one_and_new_ones_go_to_the_new()
+    public async Task A_request_that_runs_is_finished_by_the_old_one_and_new_ones_go_to_the_new()
     {
         var old = await _folder.OwnerAsync("p0", "--gc", "--echo", "api=127.0.0.1:0");
         var api = await old.EndPointAsync("api");
@@ -25,7 +25,7 @@ public sealed class HandoffTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_3_an_id_can_be_used_again_when_its_process_is_gone()
+    public async Task An_id_can_be_used_again_when_its_process_is_gone()
     {
         var first = await _folder.OwnerAsync("1", "--echo", "api=127.0.0.1:0");
         var api = await first.EndPointAsync("api");
@@ -40,7 +40,7 @@ public sealed class HandoffTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_3_an_id_can_be_used_again_while_its_process_drains()
+    public async Task An_id_can_be_used_again_while_its_process_drains()
     {
         var first = await _folder.OwnerAsync("1", "--echo", "api=127.0.0.1:0");
         var api = await first.EndPointAsync("api");
@@ -62,7 +62,7 @@ public sealed class HandoffTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_4_a_successor_that_is_never_ready_lets_another_come()
+    public async Task A_successor_that_is_never_ready_lets_another_come()
     {
         var clock = new FakeTimeProvider();
         var a = await _folder.PartAsync("a", clock);
@@ -84,7 +84,7 @@ public sealed class HandoffTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_5_cancelling_what_started_it_has_no_effect_later()
+    public async Task Cancelling_what_started_it_has_no_effect_later()
     {
         var first = await _folder.OwnerAsync("a", "--echo", "api=127.0.0.1:0");
         var api = await first.EndPointAsync("api");
@@ -101,7 +101,7 @@ public sealed class HandoffTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task TR_6_a_successor_that_comes_too_late_is_not_the_owner()
+    public async Task A_successor_that_comes_too_late_is_not_the_owner()
     {
         var clock = new FakeTimeProvider();
         var a = await _folder.PartAsync(_folder.Options("a") with { TimeProvider = clock, UpgradeTimeout = TimeSpan.FromMilliseconds(30) });
@@ -121,7 +121,7 @@ public sealed class HandoffTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task TR_6_a_successor_whose_ready_comes_when_the_time_is_up_is_not_the_owner()
+    public async Task A_successor_whose_ready_comes_when_the_time_is_up_is_not_the_owner()
     {
         var clock = new FakeTimeProvider();
         var a = await _folder.PartAsync(
@@ -140,7 +140,7 @@ public sealed class HandoffTests : IAsyncDisposable
     [InlineData("0", "1")]
     [InlineData("1", "0")]
     [InlineData("0", "0")]
-    public async Task TR_7_old_and_new_protocols_talk(string owners, string successors)
+    public async Task Old_and_new_protocols_talk(string owners, string successors)
     {
         var old = await _folder.OwnerAsync("p0", "--protocol", owners, "--version", "1.0", "--echo", "api=127.0.0.1:0");
 
@@ -150,7 +150,7 @@ public sealed class HandoffTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_8_after_a_failed_upgrade_the_owners_accept_still_ends()
+    public async Task After_a_failed_upgrade_the_owners_accept_still_ends()
     {
         var first = await _folder.OwnerAsync("a", "--echo", "tcp=127.0.0.1:0", "--echo", $"unix={_folder.PathOf("api")}");
         var second = _folder.Daemon("b", "--echo", "tcp=127.0.0.1:0", "--echo", $"unix={_folder.PathOf("api")}");
@@ -169,7 +169,7 @@ public sealed class HandoffTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_9_the_first_ends_with_0_when_the_second_is_ready()
+    public async Task The_first_ends_with_0_when_the_second_is_ready()
     {
         var first = await _folder.OwnerAsync("a", "--echo", "api=127.0.0.1:0");
         var api = await first.EndPointAsync("api");
@@ -183,7 +183,7 @@ public sealed class HandoffTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task TR_10_eleven_processes_in_a_row_on_one_path()
+    public async Task Eleven_processes_in_a_row_on_one_path()
     {
         var path = _folder.PathOf("api");
         var api = new UnixDomainSocketEndPoint(path);

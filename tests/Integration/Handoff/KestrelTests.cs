@@ -2,7 +2,7 @@ using System.Net;
 
 namespace PgCluster.Tests.Integration.Handoff;
 
-/// <summary>Kestrel on a listener that is handed over: TR-19.</summary>
+/// <summary>Kestrel on a listener that is handed over.</summary>
 public sealed class KestrelTests : IAsyncDisposable
 {
     private readonly HandoffFolder _folder = new();
@@ -10,7 +10,7 @@ public sealed class KestrelTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _folder.DisposeAsync();
 
     [Fact]
-    public async Task TR_19_an_http2_stream_lives_until_it_has_ended()
+    public async Task An_http2_stream_lives_until_it_has_ended()
     {
         var first = await _folder.OwnerAsync("a", "--http2", "api=127.0.0.1:0");
         var api = await first.EndPointAsync("api");
@@ -29,7 +29,7 @@ public sealed class KestrelTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task TR_19_at_the_drain_deadline_what_is_left_is_cut()
+    public async Task At_the_drain_deadline_what_is_left_is_cut()
     {
         var first = await _folder.OwnerAsync("a", "--http2", "api=127.0.0.1:0");
         var api = await first.EndPointAsync("api");
@@ -47,7 +47,7 @@ public sealed class KestrelTests : IAsyncDisposable
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task TR_19_200_streams_over_several_upgrades()
+    public async Task Two_hundred_streams_over_several_upgrades()
     {
         var current = await _folder.OwnerAsync("p0", "--http2", "api=127.0.0.1:0");
         var api = await current.EndPointAsync("api");

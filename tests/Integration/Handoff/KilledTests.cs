@@ -1,7 +1,7 @@
 namespace PgCluster.Tests.Integration.Handoff;
 
 /// <summary>
-/// kill -9 of either process at every step of a handoff: tableroll's cases TR-16 and TR-17, and all between. One of the two is held at a step, one is
+/// kill -9 of either process at every step of a handoff. One of the two is held at a step, one is
 /// killed, and what is left goes on. There is one owner or none, never two, and the next start is served.
 /// </summary>
 public sealed class KilledTests : IAsyncDisposable
@@ -99,7 +99,7 @@ public sealed class KilledTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_16_an_owner_killed_while_it_passes_descriptors_fails_the_successor_and_the_next_one_binds()
+    public async Task An_owner_killed_while_it_passes_descriptors_fails_the_successor_and_the_next_one_binds()
     {
         var first = await _folder.OwnerAsync("a", "--echo", "one=127.0.0.1:0", "--echo", "two=127.0.0.1:0", "--hold", "DescriptorSent");
         var second = _folder.Daemon("b", "--echo", "one=127.0.0.1:0", "--echo", "two=127.0.0.1:0");
@@ -116,7 +116,7 @@ public sealed class KilledTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_17_a_successor_killed_with_the_descriptors_leaves_the_owner_and_frees_the_lock()
+    public async Task A_successor_killed_with_the_descriptors_leaves_the_owner_and_frees_the_lock()
     {
         var first = await _folder.OwnerAsync("a", "--echo", "api=127.0.0.1:0");
         var api = await first.EndPointAsync("api");
@@ -134,7 +134,7 @@ public sealed class KilledTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TR_17_one_that_comes_before_the_owner_has_noticed_waits_for_it()
+    public async Task One_that_comes_before_the_owner_has_noticed_waits_for_it()
     {
         var first = await _folder.OwnerAsync("a", "--echo", "api=127.0.0.1:0", "--hold", "DescriptorsSent");
         var second = _folder.Daemon("b", "--echo", "api=127.0.0.1:0");

@@ -21,7 +21,7 @@ public sealed class HealthStoreTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task PR12_Two_observers_that_write_at_once_do_not_hinder_each_other()
+    public async Task Two_observers_that_write_at_once_do_not_hinder_each_other()
     {
         await using var etcd = await EtcdServer.StartAsync();
         await using var store = etcd.Connect();
@@ -46,7 +46,7 @@ public sealed class HealthStoreTests
     }
 
     [Fact]
-    public async Task PR11_A_store_that_hangs_is_outlived()
+    public async Task A_store_that_hangs_is_outlived()
     {
         await using var etcd = await EtcdServer.StartAsync();
         await using var store = etcd.Connect();

@@ -45,7 +45,7 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
     }
 
     [Fact]
-    public async Task PG_30_etcd_names_the_primary_and_every_pooler_leads_to_it()
+    public async Task Etcd_names_the_primary_and_every_pooler_leads_to_it()
     {
         await cluster.WaitUntilSoundAsync();
         var address = cluster.Hosts.Host(await cluster.PrimaryAsync()).Address;
@@ -58,7 +58,7 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
     }
 
     [Fact]
-    public async Task PG_31_and_32_an_open_transaction_stops_a_failover_and_the_same_client_goes_on_after_the_next()
+    public async Task An_open_transaction_stops_a_failover_and_the_same_client_goes_on_after_the_next()
     {
         await cluster.WaitUntilSoundAsync();
         var primary = await cluster.PrimaryAsync();
@@ -92,7 +92,7 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
     }
 
     [Fact]
-    public async Task PG_34_a_second_failover_is_not_resumed_by_the_expiry_of_the_first()
+    public async Task A_second_failover_is_not_resumed_by_the_expiry_of_the_first()
     {
         await cluster.WaitUntilSoundAsync();
         var (request, expiry) = (new FailoverRequest(), TimeSpan.FromSeconds(25));
@@ -116,7 +116,7 @@ public sealed class PacemakerFailoverTests(PacemakerCluster cluster)
     }
 
     [Fact]
-    public async Task PG_35_a_key_that_was_deleted_or_changed_by_hand_is_published_again()
+    public async Task A_key_that_was_deleted_or_changed_by_hand_is_published_again()
     {
         await cluster.WaitUntilSoundAsync();
         var primary = await cluster.PrimaryAsync();

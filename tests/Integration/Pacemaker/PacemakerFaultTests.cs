@@ -14,7 +14,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     [Theory]
     [InlineData("recheck")]
     [InlineData("move")]
-    public async Task PG_36_a_synchronous_standby_that_vanishes_after_the_look_rolls_the_failover_back_and_everyone_is_resumed(string step)
+    public async Task A_synchronous_standby_that_vanishes_after_the_look_rolls_the_failover_back_and_everyone_is_resumed(string step)
     {
         await cluster.WaitUntilSoundAsync();
         var from = await cluster.PrimaryAsync();
@@ -39,7 +39,7 @@ public sealed class PacemakerFaultTests(PacemakerCluster cluster)
     }
 
     [Fact]
-    public async Task PG_33_a_move_that_takes_too_long_is_taken_back_and_whoever_is_the_primary_then_serves()
+    public async Task A_move_that_takes_too_long_is_taken_back_and_whoever_is_the_primary_then_serves()
     {
         await cluster.WaitUntilSoundAsync();
         await using var meter = await WriteGapMeter.StartAsync(new WriteGapOptions { Uri = cluster.ClientUri, Writers = 2 }, Token);

@@ -20,7 +20,7 @@ public sealed class PacemakerPgcmTests(PacemakerCluster cluster)
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task PG_32_its_pipeline_moves_the_primary_and_its_nodes_clients_do_not_notice()
+    public async Task The_pipeline_of_pgcm_moves_the_primary_and_its_nodes_clients_do_not_notice()
     {
         var tls = new GrpcTlsOptions(cluster.Config.Tls.CaFile, cluster.Config.Tls.CertFile, cluster.Config.Tls.KeyFile);
         await FailOverAsItsClientAsync([.. cluster.Config.Nodes.Select(n => GrpcConnection.Open(new Uri($"https://{n.Agent}"), new GrpcConnectionOptions { Tls = tls }))]);

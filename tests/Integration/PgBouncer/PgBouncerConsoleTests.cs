@@ -18,7 +18,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     [Theory]
     [InlineData(true)]
     [InlineData(false, Traits = ["Run", "all"])]
-    public async Task PG_19_pause_of_a_session_pool_in_use_ends_with_its_deadline_and_is_lifted(bool socket)
+    public async Task Pause_of_a_session_pool_in_use_ends_with_its_deadline_and_is_lifted(bool socket)
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres, poolMode: "session");
         await using var console = bouncer.Console(socket);
@@ -33,7 +33,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task PG_20_pause_and_resume_may_be_repeated()
+    public async Task Pause_and_resume_may_be_repeated()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();
@@ -121,7 +121,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task PG_23_databases_are_shown_with_what_they_lead_to()
+    public async Task Databases_are_shown_with_what_they_lead_to()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();
@@ -166,7 +166,7 @@ public sealed class PgBouncerConsoleTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task PG_24_disabled_databases_take_no_new_connections_and_keep_the_old()
+    public async Task Disabled_databases_take_no_new_connections_and_keep_the_old()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();

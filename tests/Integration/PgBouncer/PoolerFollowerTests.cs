@@ -16,7 +16,7 @@ public sealed class PoolerFollowerTests(PostgresInstance postgres)
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task PG_21_render_puts_the_host_in_and_a_missing_template_is_named()
+    public async Task Render_puts_the_host_in_and_a_missing_template_is_named()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         var template = await TemplateAsync(bouncer, bouncer.Config(Databases));
@@ -32,7 +32,7 @@ public sealed class PoolerFollowerTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task PG_22_reload_after_rendering_is_seen_in_the_log_and_in_the_databases()
+    public async Task Reload_after_rendering_is_seen_in_the_log_and_in_the_databases()
     {
         await using var bouncer = await PgBouncerServer.StartAsync(postgres);
         await using var console = bouncer.Console();

@@ -11,26 +11,23 @@ public sealed class GrowingTests(GrowingLab lab) : IClassFixture<GrowingLab>
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task DQ_2_to_8_nodes_that_come_one_by_one_are_three_voters_three_stand_bys_and_a_spare()
+    public async Task Nodes_that_come_one_by_one_are_three_voters_three_stand_bys_and_a_spare()
     {
-        // DQ-2
         var members = await lab.HaveAsync(2);
         var (primary, second) = (members[0], members[1]);
         await lab.WaitForRolesAsync("V,V", members);
         await lab.WaitForVotersAsync(primary, second);
 
-        // DQ-4
         var third = await lab.GrowAsync(members);
         await lab.WaitForRolesAsync("V,V,V", members);
         await lab.WaitForVotersAsync(primary, second, third);
         Assert.Contains((await lab.RoleHistoryAsync())[0].Steps, s => s.Name == "assign" && s.Node == third && s.Detail.StartsWith("Spare -> Voter", StringComparison.Ordinal));
 
-        // DQ-3: the configuration file does not name it.
+        // The configuration file does not name it.
         await RestartAsync(third, members);
         await lab.WaitForRolesAsync("V,V,V", members);
         await lab.WaitForVotersAsync(primary, second, third);
 
-        // DQ-5 to DQ-8
         foreach (var roles in new[] { "V,V,V,S", "V,V,V,S,S", "V,V,V,S,S,S", "V,V,V,S,S,S,P" })
         {
             await lab.GrowAsync(members);
@@ -43,7 +40,7 @@ public sealed class GrowingTests(GrowingLab lab) : IClassFixture<GrowingLab>
     }
 
     [Fact]
-    public async Task DQ_10_of_two_the_leader_hands_over_and_the_other_one_leads()
+    public async Task Of_two_the_leader_hands_over_and_the_other_one_leads()
     {
         var members = await lab.HaveAsync(2);
         await lab.WaitUntilSoundAsync(TimeSpan.FromMinutes(3));

@@ -12,7 +12,7 @@ public sealed class HandoverOnStopTests(HandoverOnStopLab lab) : IClassFixture<H
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task DQ_15_the_leader_hands_over_and_comes_back_as_a_voter_of_another_leader()
+    public async Task The_leader_hands_over_and_comes_back_as_a_voter_of_another_leader()
     {
         await lab.WaitUntilSoundAsync(TimeSpan.FromMinutes(3));
         await lab.WaitForRolesAsync("V,V,V");
@@ -49,7 +49,7 @@ public sealed class HandoverOnStopTests(HandoverOnStopLab lab) : IClassFixture<H
     }
 
     [Fact]
-    public async Task DQ_13_three_nodes_hand_over_and_stop_one_after_the_other()
+    public async Task Three_nodes_hand_over_and_stop_one_after_the_other()
     {
         await lab.WaitUntilSoundAsync(TimeSpan.FromMinutes(3));
         await lab.WaitForRolesAsync("V,V,V");

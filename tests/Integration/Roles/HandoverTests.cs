@@ -13,7 +13,7 @@ public sealed class HandoverTests(FiveNodesLab lab) : IClassFixture<FiveNodesLab
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task DQ_9_a_voter_hands_over_and_is_a_spare_until_it_is_resumed()
+    public async Task A_voter_hands_over_and_is_a_spare_until_it_is_resumed()
     {
         var (primary, record) = await AtRestAsync();
         var node = record.Roles.First(r => r.Value == MemberRole.Voter && r.Key != primary).Key;

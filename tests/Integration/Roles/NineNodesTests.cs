@@ -15,7 +15,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
     private static string Third(int place) => string.Create(CultureInfo.InvariantCulture, $"zone{place % 3}");
 
     [Fact]
-    public async Task DQ_11_of_six_a_voter_hands_over_to_the_node_of_its_own_failure_domain()
+    public async Task Of_six_a_voter_hands_over_to_the_node_of_its_own_failure_domain()
     {
         await lab.ArrangeAsync("V,V,V,S,S,S", Third);
 
@@ -26,7 +26,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
     }
 
     [Fact]
-    public async Task DQ_14_of_seven_a_stand_by_hands_over_to_the_spare()
+    public async Task Of_seven_a_stand_by_hands_over_to_the_spare()
     {
         await lab.ArrangeAsync("V,V,V,S,S,S,P", Third);
 
@@ -37,7 +37,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
     }
 
     [Fact]
-    public async Task DQ_17_of_six_the_node_of_its_own_failure_domain_votes_in_place_of_a_voter_that_is_killed()
+    public async Task Of_six_the_node_of_its_own_failure_domain_votes_in_place_of_a_voter_that_is_killed()
     {
         await lab.ArrangeAsync("V,V,V,S,S,S", Third);
         using (lab.Lose("pg03"))
@@ -48,7 +48,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
     }
 
     [Fact]
-    public async Task DQ_18_of_eight_in_two_failure_domains_each_gets_a_voter()
+    public async Task Of_eight_in_two_failure_domains_each_gets_a_voter()
     {
         await lab.ArrangeAsync("V,V,V,S,S,S,P,P", _ => "zone0");
         foreach (var place in Enumerable.Range(1, 8).Reverse())
@@ -81,7 +81,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
     }
 
     [Fact]
-    public async Task DQ_19_of_six_the_best_weight_votes_in_place_of_a_voter_that_is_killed()
+    public async Task Of_six_the_best_weight_votes_in_place_of_a_voter_that_is_killed()
     {
         await lab.ArrangeAsync("V,V,V,S,S,S", _ => "zone0");
         await lab.SetAsync(new SetNodeRequest { Name = "pg04", Weight = -15 });
@@ -95,7 +95,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
     }
 
     [Fact]
-    public async Task DQ_21_of_seven_the_spare_streams_in_place_of_a_stand_by_that_is_killed()
+    public async Task Of_seven_the_spare_streams_in_place_of_a_stand_by_that_is_killed()
     {
         await lab.ArrangeAsync("V,V,V,S,S,S,P", Third);
         using (lab.Lose("pg05"))
@@ -106,7 +106,7 @@ public sealed class NineNodesTests(NineNodesLab lab) : IClassFixture<NineNodesLa
     }
 
     [Fact]
-    public async Task DQ_22_of_nine_the_spare_of_its_own_failure_domain_streams_in_place_of_a_stand_by_that_is_killed()
+    public async Task Of_nine_the_spare_of_its_own_failure_domain_streams_in_place_of_a_stand_by_that_is_killed()
     {
         await lab.ArrangeAsync("V,V,V,S,S,S,P,P,P", Third);
         using (lab.Lose("pg05"))

@@ -10,7 +10,7 @@ public sealed class OneNodeTests(OneNodeLab lab) : IClassFixture<OneNodeLab>
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task DQ_1_one_node_leads_and_votes()
+    public async Task One_node_leads_and_votes()
     {
         await lab.Cluster.WaitForNodesAsync(null, NodeCondition.Ready, TimeSpan.FromMinutes(3), null, Token);
         await lab.WaitForRolesAsync("V");
@@ -19,7 +19,7 @@ public sealed class OneNodeTests(OneNodeLab lab) : IClassFixture<OneNodeLab>
     }
 
     [Fact]
-    public async Task DQ_12_it_has_nobody_to_hand_over_to_and_stops_and_comes_back()
+    public async Task It_has_nobody_to_hand_over_to_and_stops_and_comes_back()
     {
         await lab.Cluster.WaitForNodesAsync(null, NodeCondition.Ready, TimeSpan.FromMinutes(3), null, Token);
         var plan = (await lab.Cluster.PrepareAsync(new NodeSuspensionRequest { Node = "pg01", HandsOver = true }, Token)).Plan;

@@ -11,7 +11,7 @@ public sealed class ProtectedRolesTests(FourProtectedNodesLab lab) : IClassFixtu
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact]
-    public async Task DQ_20_of_four_a_stand_by_and_a_voter_are_killed_and_no_role_changes()
+    public async Task Of_four_a_stand_by_and_a_voter_are_killed_and_no_role_changes()
     {
         await lab.WaitUntilSoundAsync(TimeSpan.FromMinutes(3));
         var primary = await lab.PrimaryAsync();

@@ -22,7 +22,7 @@ public sealed class RoleSoakTests(SevenNodesLab lab) : IClassFixture<SevenNodesL
     private static CancellationToken Token => ClusterLab.Token;
 
     [Fact(Explicit = true)]
-    public async Task DQ_28_no_commit_is_lost_while_nodes_go_and_come()
+    public async Task No_commit_is_lost_while_nodes_go_and_come()
     {
         await AtRestAsync();
         await using var meter = await lab.StartWritersAsync(2);

@@ -15,7 +15,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
 
     [Fact]
     [Trait("Run", "all")]
-    public async Task SW_17_SW_19_A_nasty_schema_under_load_is_equal_after_the_drain_and_after_the_way_back()
+    public async Task A_nasty_schema_under_load_is_equal_after_the_drain_and_after_the_way_back()
     {
         await using var two = await TwoDatabases.CreateAsync(server, NastySchema.Schema, NastySchema.Rows);
         var run = Guid.NewGuid();
@@ -65,7 +65,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
     }
 
     [Fact]
-    public async Task SW_17_A_row_inserted_updated_and_deleted_between_syncs_leaves_nothing_and_an_exchanged_key_both_rows()
+    public async Task A_row_inserted_updated_and_deleted_between_syncs_leaves_nothing_and_an_exchanged_key_both_rows()
     {
         await using var two = await TwoDatabases.CreateAsync(server, Simple, "INSERT INTO item SELECT g, g::text FROM generate_series(1, 10) g");
         await using var engine = Engine(two, Guid.NewGuid());
@@ -82,7 +82,7 @@ public sealed class ChangelogEngineTests(PostgresInstance server) : IClassFixtur
     }
 
     [Fact]
-    public async Task SW_3_A_changed_row_is_written_with_every_column_but_the_computed_ones_and_keeps_its_key()
+    public async Task A_changed_row_is_written_with_every_column_but_the_computed_ones_and_keeps_its_key()
     {
         const string Table = """
             CREATE TABLE test (foo text, id integer GENERATED ALWAYS AS IDENTITY PRIMARY KEY, bar numeric, doubled numeric GENERATED ALWAYS AS (bar * 2) STORED)

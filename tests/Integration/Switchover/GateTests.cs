@@ -67,7 +67,7 @@ public sealed class GateTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task SW_13_a_connection_in_use_makes_the_final_sync_fail_and_flips_nothing()
+    public async Task A_connection_in_use_makes_the_final_sync_fail_and_flips_nothing()
     {
         await using var pair = await PairAsync();
         await DatabasePair.SetAsync(pair.Current, "in_progress");
@@ -143,7 +143,7 @@ public sealed class GateTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task SW_2_A_check_out_that_fails_says_why_and_holds_nothing_after()
+    public async Task A_check_out_that_fails_says_why_and_holds_nothing_after()
     {
         await using var pair = await PairAsync();
         var limits = new SwitchoverLimits
@@ -195,7 +195,7 @@ public sealed class GateTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task SW_20_a_stale_database_is_refused()
+    public async Task A_stale_database_is_refused()
     {
         await using var pair = await PairAsync();
         await using var alone = new SwitchoverDataSource(SwitchoverDataSourceOptions.For(pair.CurrentString, null, "1.0.0"));

@@ -78,7 +78,7 @@ public sealed class GuardTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task SW_14_an_idle_final_transaction_is_ended_by_the_server_and_nothing_is_flipped()
+    public async Task An_idle_final_transaction_is_ended_by_the_server_and_nothing_is_flipped()
     {
         await using var pair = await DatabasePair.CreateAsync(postgres);
         await DatabasePair.SetAsync(pair.Current, "in_progress");

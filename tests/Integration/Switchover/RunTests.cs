@@ -17,7 +17,7 @@ public sealed class RunTests(PostgresInstance postgres)
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task SW_15_SW_16_a_run_pauses_the_application_and_moves_it_once()
+    public async Task A_run_pauses_the_application_and_moves_it_once()
     {
         await using var pair = await DatabasePair.CreateAsync(postgres);
         await using var source = new SwitchoverDataSource(pair.Options(Limits));
@@ -45,7 +45,7 @@ public sealed class RunTests(PostgresInstance postgres)
     [InlineData(SwitchoverState.Idle)]
     [InlineData(SwitchoverState.Syncing, Traits = ["Run", "all"])]
     [InlineData(SwitchoverState.Executing, Traits = ["Run", "all"])]
-    public async Task SW_11_a_participant_that_starts_aborts_and_the_current_database_stays_in_charge(SwitchoverState state)
+    public async Task A_participant_that_starts_aborts_and_the_current_database_stays_in_charge(SwitchoverState state)
     {
         await using var pair = await DatabasePair.CreateAsync(postgres);
         await using var source = new SwitchoverDataSource(pair.Options(Limits));
@@ -82,7 +82,7 @@ public sealed class RunTests(PostgresInstance postgres)
     }
 
     [Fact]
-    public async Task SW_12_without_somebody_who_can_lead_a_reset_ends_in_unknown()
+    public async Task Without_somebody_who_can_lead_a_reset_ends_in_unknown()
     {
         await using var pair = await DatabasePair.CreateAsync(postgres);
         await using var source = new SwitchoverDataSource(pair.Options(Limits with { ResetTimeout = TimeSpan.FromSeconds(2) }));

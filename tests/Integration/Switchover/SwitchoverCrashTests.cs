@@ -18,7 +18,7 @@ public sealed class SwitchoverCrashTests(PublishingServers servers) : IClassFixt
     /// <summary>Both servers at every step of both engines: two minutes, for who changes a step.</summary>
     [Fact(Explicit = true)]
     [Trait("Run", "soak")]
-    public async Task SW_20_a_server_that_crashes_at_any_step_leaves_one_database_in_charge()
+    public async Task A_server_that_crashes_at_any_step_leaves_one_database_in_charge()
     {
         foreach (var (engine, step) in SwitchoverKilledTests.Steps.Select(s => s.Data))
         {

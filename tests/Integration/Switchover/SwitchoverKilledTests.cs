@@ -51,7 +51,7 @@ public sealed class SwitchoverKilledTests(PublishingServers servers) : IClassFix
 
     [Theory]
     [MemberData(nameof(Steps))]
-    public async Task SW_20_a_client_killed_at_a_step_leaves_one_database_in_charge_and_the_next_run_succeeds(SwitchoverEngine engine, string step)
+    public async Task A_client_killed_at_a_step_leaves_one_database_in_charge_and_the_next_run_succeeds(SwitchoverEngine engine, string step)
     {
         await using var move = await Move.CreateAsync(servers, engine, Schema, Rows);
         await using var switchover = move.Open();

@@ -13,7 +13,7 @@ public sealed class SwitchoverTests(PublishingServers servers, ITestOutputHelper
     [Theory]
     [InlineData(SwitchoverEngine.Logical)]
     [InlineData(SwitchoverEngine.Changelog, Traits = ["Run", "all"])]
-    public Task SW_15_SW_17_SW_18_An_application_moves_under_load_and_comes_back_with_every_row_and_sequence(SwitchoverEngine engine) =>
+    public Task An_application_moves_under_load_and_comes_back_with_every_row_and_sequence(SwitchoverEngine engine) =>
         MoveAndComeBackAsync(servers, engine);
 
     [Theory]
@@ -23,7 +23,7 @@ public sealed class SwitchoverTests(PublishingServers servers, ITestOutputHelper
     [InlineData(15, 17, SwitchoverEngine.Logical)]
     [InlineData(15, 18, SwitchoverEngine.Logical)]
     [InlineData(15, 18, SwitchoverEngine.Changelog)]
-    public async Task SW_15_An_application_moves_to_another_major_version_and_back(int from, int to, SwitchoverEngine engine)
+    public async Task An_application_moves_to_another_major_version_and_back(int from, int to, SwitchoverEngine engine)
     {
         await using PublishingServers others = await PublishingServers.StartAsync(from, to);
         await MoveAndComeBackAsync(others, engine);

@@ -10,7 +10,7 @@ public sealed class TableCopierTests(PostgresInstance server) : IClassFixture<Po
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task SW_19_Every_table_arrives_whatever_refers_to_it_and_is_emptied_when_asked()
+    public async Task Every_table_arrives_whatever_refers_to_it_and_is_emptied_when_asked()
     {
         await using var two = await TwoDatabases.CreateAsync(server, NastySchema.Schema, NastySchema.Rows);
         await TwoDatabases.ExecuteAsync(two.Target, NastySchema.Rows);

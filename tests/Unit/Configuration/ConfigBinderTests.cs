@@ -245,7 +245,7 @@ public sealed class ConfigBinderTests
     }
 
     [Fact]
-    public void PR_43_two_nodes_at_one_address_are_refused_instead_of_asked_once_for_both()
+    public void Two_nodes_at_one_address_are_refused_instead_of_asked_once_for_both()
     {
         Assert.Equal(
             [

@@ -11,7 +11,7 @@ public sealed class DescriptorTableTests : IDisposable
     public void Dispose() => _table.Dispose();
 
     [Fact]
-    public void TR_11_what_the_application_has_closed_is_still_in_the_store()
+    public void What_the_application_has_closed_is_still_in_the_store()
     {
         var made = Enumerable.Range(0, 600).Select(i => Add($"listener-{i:000}")).ToArray();
 
@@ -25,7 +25,7 @@ public sealed class DescriptorTableTests : IDisposable
     [InlineData("InProgress", HandoffError.UpgradeInProgress)]
     [InlineData("Completed", HandoffError.UpgradeCompleted)]
     [InlineData("Stopped", HandoffError.Stopped)]
-    public void TR_14_a_locked_store_finds_what_it_has_and_takes_nothing_new(string name, HandoffError expected)
+    public void A_locked_store_finds_what_it_has_and_takes_nothing_new(string name, HandoffError expected)
     {
         using var old = Add("old");
         _table.SetLock(() => Enum.Parse<StoreLock>(name));

@@ -76,7 +76,7 @@ public sealed class FrameTests
         Assert.InRange(Frame.Encode(new HandoffMessage.State(int.MaxValue, new byte[StateSnapshot.MaxBytes])).Length, 1, Frame.LongestMessage + Frame.HeaderBytes);
 
     [Fact]
-    public void TR_15_versions_0_to_9999_have_forms_of_their_own_and_read_back()
+    public void Versions_0_to_9999_have_forms_of_their_own_and_read_back()
     {
         var forms = Enumerable.Range(0, 10000).Select(version => Frame.Encode(new HandoffMessage.Hello("b", 0, (uint)version))).ToArray();
 
@@ -85,7 +85,7 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public void TR_15_any_version_reads_back() =>
+    public void Any_version_reads_back() =>
         Prop.ForAll<uint, uint>((lowest, highest) =>
         {
             var read = Read(Frame.Encode(new HandoffMessage.Hello("b", lowest, highest)));

@@ -2,7 +2,7 @@ using PgCluster.Handoff;
 
 namespace PgCluster.Tests.Unit.Handoff;
 
-/// <summary>Table A8, every state with every event.</summary>
+/// <summary>Every state with every event.</summary>
 public sealed class HandoffStateMachineTests
 {
     const string Nothing = "nothing";

@@ -13,7 +13,7 @@ public sealed class CircuitBreakerTests
     public CircuitBreakerTests() => _breaker = new CircuitBreaker(Window, 10, _time);
 
     [Fact]
-    public void PR38_Either_kind_opens_it_at_its_threshold()
+    public void Either_kind_opens_it_at_its_threshold()
     {
         Fail(9, NodeErrorKind.Read);
         Fail(9, NodeErrorKind.Write);
@@ -28,7 +28,7 @@ public sealed class CircuitBreakerTests
     }
 
     [Fact]
-    public void PR38_An_error_outside_of_the_window_does_not_count_not_even_one()
+    public void An_error_outside_of_the_window_does_not_count_not_even_one()
     {
         Fail(1, NodeErrorKind.Read);
         _time.Advance(Window - TimeSpan.FromTicks(1));
@@ -42,7 +42,7 @@ public sealed class CircuitBreakerTests
     }
 
     [Fact]
-    public void PR38_More_errors_than_the_threshold_keep_the_newest()
+    public void More_errors_than_the_threshold_keep_the_newest()
     {
         Fail(10, NodeErrorKind.Write);
         _time.Advance(Window / 2);
@@ -52,7 +52,7 @@ public sealed class CircuitBreakerTests
     }
 
     [Fact]
-    public async Task PR38_Any_number_of_threads_may_use_it()
+    public async Task Any_number_of_threads_may_use_it()
     {
         var breaker = new CircuitBreaker(Window, 1000, _time);
         await Parallel.ForAsync(0, 1000, TestContext.Current.CancellationToken, (i, _) =>
@@ -65,7 +65,7 @@ public sealed class CircuitBreakerTests
     }
 
     [Fact]
-    public void PR38_Once_stopped_it_is_open_for_nobody_and_stays_so()
+    public void Once_stopped_it_is_open_for_nobody_and_stays_so()
     {
         using var stop = new CancellationTokenSource();
         var breaker = new CircuitBreaker(Window, 1, _time, stop.Token);
@@ -78,7 +78,7 @@ public sealed class CircuitBreakerTests
     }
 
     [Fact]
-    public void PR38_No_window_and_no_threshold_are_refused()
+    public void No_window_and_no_threshold_are_refused()
     {
         Assert.Throws<ArgumentOutOfRangeException>(() => new CircuitBreaker(TimeSpan.Zero, 1, _time));
         Assert.Throws<ArgumentOutOfRangeException>(() => new CircuitBreaker(Window, 0, _time));

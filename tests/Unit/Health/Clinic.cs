@@ -4,7 +4,7 @@ using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Tests.Unit.Health;
 
-/// <summary>Observers P1, P2, … who look at nodes G1, G2, … in rounds; time passes between them as a test says. Praefect's cases are told in these words.</summary>
+/// <summary>Observers P1, P2, … who look at nodes G1, G2, … in rounds; time passes between them as a test says.</summary>
 internal sealed class Clinic
 {
     private readonly Dictionary<string, Dictionary<string, (TimeSpan Attempt, TimeSpan? Success)>> _observers = [];

@@ -3,14 +3,12 @@ using PgCluster.Engine.Health;
 namespace PgCluster.Tests.Unit.Health;
 
 /// <summary>
-/// Praefect's cases of consensus, as far as they are about nodes of one cluster. What does not map: a virtual storage is a cluster here, so the three of PR-1 are
-/// three clusters with votes of their own; PR-7 and PR-8 are told twice, with Praefect's rule and with the default; the database transaction of PR-11 and PR-12 is
-/// a write of one key, and both are integration tests against etcd.
+/// How the observers' votes become a verdict, with both quorum rules. The scenarios are modelled on the tests of Praefect.
 /// </summary>
 public sealed class HealthConsensusTests
 {
     [Fact]
-    public void PR1_Each_cluster_has_a_consensus_of_its_own()
+    public void Each_cluster_has_a_consensus_of_its_own()
     {
         Assert.Equal(["G1", "G2"], new Clinic().Round("P1", ("G1", true), ("G2", true)).Healthy);
         Assert.Equal(["G1"], new Clinic().Round("P1", ("G1", true), ("G2", false)).Healthy);
@@ -18,7 +16,7 @@ public sealed class HealthConsensusTests
     }
 
     [Fact]
-    public void PR2_A_node_that_becomes_well_is_healthy()
+    public void A_node_that_becomes_well_is_healthy()
     {
         var clinic = new Clinic().Round("P1", ("G1", false));
         Assert.Empty(clinic.Healthy);
@@ -27,15 +25,15 @@ public sealed class HealthConsensusTests
     }
 
     [Fact]
-    public void PR3_A_node_that_fails_stays_healthy_for_the_grace_period() =>
+    public void A_node_that_fails_stays_healthy_for_the_grace_period() =>
         Assert.Equal(["G1"], new Clinic().Round("P1", ("G1", true)).After(9.999).Round("P1", ("G1", false)).Healthy);
 
     [Fact]
-    public void PR4_And_no_longer() =>
+    public void A_node_that_fails_is_unhealthy_after_the_grace_period() =>
         Assert.Empty(new Clinic().Round("P1", ("G1", true)).After(10).Round("P1", ("G1", false)).Healthy);
 
     [Fact]
-    public void PR5_Observers_that_have_stopped_looking_lose_their_vote()
+    public void Observers_that_have_stopped_looking_lose_their_vote()
     {
         var clinic = new Clinic().Round("P1", ("G1", false)).Round("P2", ("G1", false)).After(59.999).Round("P3", ("G1", true));
         Assert.Empty(clinic.Healthy);
@@ -47,7 +45,7 @@ public sealed class HealthConsensusTests
     }
 
     [Fact]
-    public void PR6_Who_does_not_know_a_node_votes_against_it()
+    public void Who_does_not_know_a_node_votes_against_it()
     {
         var onlyThird = new Clinic().Round("P1", ("G1", true)).Round("P2", ("G1", true)).Round("P3", ("G1", true), ("G2", true));
         Assert.Equal(["G1"], onlyThird.Healthy);
@@ -58,7 +56,7 @@ public sealed class HealthConsensusTests
     [Theory]
     [InlineData(QuorumRule.HalfOrMore, true)]
     [InlineData(QuorumRule.StrictMajority, false)]
-    public void PR7_Of_two_voters_one_is_enough_for_half_and_not_for_a_majority(QuorumRule rule, bool oneOfTwo)
+    public void Of_two_voters_one_is_enough_for_half_and_not_for_a_majority(QuorumRule rule, bool oneOfTwo)
     {
         var clinic = new Clinic { Rule = rule }.Round("P1", ("G1", false));
         Assert.Empty(clinic.Healthy);
@@ -69,7 +67,7 @@ public sealed class HealthConsensusTests
     [Theory]
     [InlineData(QuorumRule.HalfOrMore, true)]
     [InlineData(QuorumRule.StrictMajority, false)]
-    public void PR8_Votes_against_add_up(QuorumRule rule, bool oneOfTwo)
+    public void Votes_against_add_up(QuorumRule rule, bool oneOfTwo)
     {
         var clinic = new Clinic { Rule = rule }.Round("P1", ("G1", true));
         Assert.Equal(["G1"], clinic.Healthy);
@@ -78,7 +76,7 @@ public sealed class HealthConsensusTests
     }
 
     [Fact]
-    public void PR10_Nodes_join_and_leave_as_they_are_seen()
+    public void Nodes_join_and_leave_as_they_are_seen()
     {
         var clinic = new Clinic().Round("P1", ("G1", true), ("G2", false));
         Assert.Equal(["G1"], clinic.Healthy);

@@ -47,7 +47,7 @@ public sealed class HealthMonitorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PR9_The_first_round_is_written_whatever_it_found()
+    public async Task The_first_round_is_written_whatever_it_found()
     {
         Down("G1");
         Down("G2");
@@ -62,7 +62,7 @@ public sealed class HealthMonitorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PR9_A_round_that_could_not_be_written_does_not_count()
+    public async Task A_round_that_could_not_be_written_does_not_count()
     {
         _store.GrantLeaseAsync(Arg.Any<TimeSpan>(), Arg.Any<CancellationToken>()).Throws(new PgClusterException(Reason.StoreUnavailable, "away"));
         await StartAsync();
@@ -73,7 +73,7 @@ public sealed class HealthMonitorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PR3_The_own_view_turns_at_once()
+    public async Task The_own_view_turns_at_once()
     {
         await StartAsync();
         await NextRoundAsync();
@@ -112,7 +112,7 @@ public sealed class HealthMonitorTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PR11_A_store_that_hangs_is_given_up_and_the_loop_goes_on()
+    public async Task A_store_that_hangs_is_given_up_and_the_loop_goes_on()
     {
         await StartAsync();
         _store.PutAsync(Arg.Any<string>(), Arg.Any<string>(), Arg.Any<IStoreLease?>(), Arg.Any<CancellationToken>())

@@ -8,8 +8,8 @@ using PgCluster.Tests.Unit.Support;
 namespace PgCluster.Tests.Unit.Health;
 
 /// <summary>
-/// PR-39 for a cluster: what is kept at hand is what the observers wrote, whole, so that a miss is a node of which nobody has written, and a hit asks nobody. One
-/// payload that cannot be read takes away its own vote and no other; after a disconnect what is known ages until it is Unknown, instead of being thrown away at once.
+/// The cache of the observers' reports. A report that cannot be read loses its own vote and no other. After a disconnect, the cached
+/// reports age until the verdict is Unknown.
 /// </summary>
 public sealed class HealthWatchTests : IAsyncDisposable
 {
@@ -33,7 +33,7 @@ public sealed class HealthWatchTests : IAsyncDisposable
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task PR39_It_knows_what_was_there_then_what_changes_and_forgets_what_goes()
+    public async Task It_knows_what_was_there_then_what_changes_and_forgets_what_goes()
     {
         Stored(10, Entry("P1", 5));
         Start();
@@ -53,7 +53,7 @@ public sealed class HealthWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PR39_Any_number_of_threads_may_ask_while_it_changes()
+    public async Task Any_number_of_threads_may_ask_while_it_changes()
     {
         Stored(10, Entry("P1", 5));
         Start();
@@ -71,7 +71,7 @@ public sealed class HealthWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PR39_What_it_knows_ages_by_its_own_clock_from_when_it_saw_that_revision()
+    public async Task What_it_knows_ages_by_its_own_clock_from_when_it_saw_that_revision()
     {
         Stored(10, Entry("P1", 5));
         Start();
@@ -122,7 +122,7 @@ public sealed class HealthWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PR39_A_store_that_fails_is_asked_again()
+    public async Task A_store_that_fails_is_asked_again()
     {
         _store.ListAsync("/health/", Arg.Any<CancellationToken>()).Returns<StoreRange>(_ => throw new PgClusterException(Reason.StoreUnavailable, "away"));
         Start();
@@ -134,7 +134,7 @@ public sealed class HealthWatchTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PR39_Nobody_speaks_for_somebody_else_and_what_is_no_report_is_no_vote()
+    public async Task Nobody_speaks_for_somebody_else_and_what_is_no_report_is_no_vote()
     {
         var lie = Entry("P1", 6) with { Key = "/health/P9" };
         Stored(10, Entry("P1", 5), lie, Entry("P2", 7) with { Value = "nonsense" });

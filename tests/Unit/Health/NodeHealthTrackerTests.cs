@@ -12,7 +12,7 @@ public sealed class NodeHealthTrackerTests
     public NodeHealthTrackerTests() => _node = new NodeHealthTracker("G1", _time);
 
     [Fact]
-    public void PR33_Three_looks_in_a_row_make_it_healthy_and_one_that_fails_ends_that()
+    public void Three_looks_in_a_row_make_it_healthy_and_one_that_fails_ends_that()
     {
         Assert.Equal(HealthState.Unknown, _node.State);
         Assert.Null(_node.Vote());
@@ -22,10 +22,10 @@ public sealed class NodeHealthTrackerTests
     }
 
     [Fact]
-    public void PR33_A_first_look_that_fails_makes_it_unhealthy() => Assert.Equal(HealthState.Unhealthy, Look(false));
+    public void A_first_look_that_fails_makes_it_unhealthy() => Assert.Equal(HealthState.Unhealthy, Look(false));
 
     [Fact]
-    public async Task PR33_Any_number_of_threads_may_use_it()
+    public async Task Any_number_of_threads_may_use_it()
     {
         await Parallel.ForAsync(0, 2000, TestContext.Current.CancellationToken, (i, _) =>
         {

@@ -2,11 +2,7 @@ using PgCluster.Engine.Health;
 
 namespace PgCluster.Tests.Unit.Health;
 
-/// <summary>
-/// PR-34 and PR-35 for a cluster: an unknown virtual storage is a cluster that is not connected, refused before anything is routed (Cmdlets.Tests.ps1); a repository of which nothing is
-/// known, and an empty set of consistent storages, are standbys without lag data; an inconsistent replica is a standby beyond the limit. With the limit at hand a standby that is
-/// too far behind is an error and not the primary's load.
-/// </summary>
+/// <summary>Which node serves a read. When every standby exceeds the lag limit, the read fails instead of loading the primary.</summary>
 public sealed class ReadRouterTests
 {
     private static readonly ReadRequest Within16 = new() { MaxLagBytes = 16 };
@@ -14,7 +10,7 @@ public sealed class ReadRouterTests
     private static readonly ReadCandidate Primary = Node("P", NodeRole.Primary, null);
 
     [Fact]
-    public void PR34_Without_any_lag_data_the_primary_serves()
+    public void Without_any_lag_data_the_primary_serves()
     {
         Assert.Equal("P", Choose(Within16, Primary).Name);
         Assert.Equal("P", Choose(Within16, Primary, Node("S1", NodeRole.Standby, null)).Name);
@@ -23,7 +19,7 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void PR34_Reads_are_spread_over_all_that_are_consistent()
+    public void Reads_are_spread_over_all_that_are_consistent()
     {
         var random = new Random(1);
         var seen = Enumerable.Range(0, 1000)
@@ -33,7 +29,7 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void PR34_A_consistent_standby_that_is_not_healthy_is_not_taken()
+    public void A_consistent_standby_that_is_not_healthy_is_not_taken()
     {
         Assert.Equal("P", Choose(Within16, Primary, Node("S1", NodeRole.Standby, 0, HealthState.Unhealthy)).Name);
         Assert.Equal("P", Choose(Within16, Primary, Node("S1", NodeRole.Standby, 0, HealthState.Unknown)).Name);
@@ -41,7 +37,7 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void PR34_PR35_With_nobody_healthy_there_is_no_suitable_node_and_each_says_why()
+    public void With_nobody_healthy_there_is_no_suitable_node_and_each_says_why()
     {
         var error = Refused(Within16, Primary with { Health = HealthState.Unhealthy }, Node("S1", NodeRole.Standby, 0, HealthState.Unhealthy));
         Assert.StartsWith("no suitable node of cluster 'c' to serve the read: P is not healthy: seen", error, StringComparison.Ordinal);
@@ -53,7 +49,7 @@ public sealed class ReadRouterTests
     [Theory]
     [InlineData(NodeRole.Primary, NodeState.Crashed)]
     [InlineData(NodeRole.Unknown, NodeState.Unreachable)]
-    public void PR34_PR35_While_the_primary_is_away_the_standbys_serve_that_are_within_the_limit(NodeRole role, NodeState state)
+    public void While_the_primary_is_away_the_standbys_serve_that_are_within_the_limit(NodeRole role, NodeState state)
     {
         var away = Primary with { Health = HealthState.Unhealthy, Node = Primary.Node with { Role = role, State = state, Timeline = 1 } };
 
@@ -64,13 +60,13 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void PR34_PR35_A_primary_that_does_not_answer_here_does_not_keep_a_standby_that_streams_from_serving() =>
+    public void A_primary_that_does_not_answer_here_does_not_keep_a_standby_that_streams_from_serving() =>
         Assert.Equal("S1", Choose(Within16, Primary with { Health = HealthState.Unhealthy }, Node("S1", NodeRole.Standby, 0)).Name);
 
     [Theory]
     [InlineData(0, "S1")]
     [InlineData(1, "S2")]
-    public void PR35_The_number_drawn_decides(int drawn, string expected)
+    public void The_number_drawn_decides(int drawn, string expected)
     {
         var node = ReadRouter.Choose("c", [Node("S1", NodeRole.Standby, 3), Primary, Node("S2", NodeRole.Standby, 4)], Within16, count => count == 2 ? drawn : throw new InvalidOperationException());
         Assert.Equal(expected, node.Name);
@@ -79,7 +75,7 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void PR35_Only_an_inconsistent_node_is_healthy()
+    public void Only_an_inconsistent_node_is_healthy()
     {
         var error = Refused(Within16, Primary with { Health = HealthState.Unhealthy }, Node("S1", NodeRole.Standby, 17));
         Assert.Contains("S1 is 17 bytes behind, the limit is 16", error, StringComparison.Ordinal);
@@ -89,7 +85,7 @@ public sealed class ReadRouterTests
     }
 
     [Fact]
-    public void PR35_The_primary_when_it_is_asked_for_and_nobody_else()
+    public void The_primary_when_it_is_asked_for_and_nobody_else()
     {
         var force = new ReadRequest { ForcePrimary = true };
         Assert.Equal("P", Choose(force, Node("S1", NodeRole.Standby, 0), Primary).Name);

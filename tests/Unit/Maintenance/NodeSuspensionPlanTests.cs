@@ -110,7 +110,7 @@ public sealed class NodeSuspensionPlanTests
     }
 
     [Fact]
-    public void DQ_12_the_only_node_has_nobody_to_hand_over_to()
+    public void The_only_node_has_nobody_to_hand_over_to()
     {
         var view = SampleView.Sound();
         var plan = Assess(view with { Nodes = [.. view.Nodes.Where(n => n.Name == "pg01")] }, Request with { Node = "pg01", HandsOver = true }, SynchronousMode.Availability);

@@ -5,7 +5,7 @@ public sealed class OperationRunnerTests
     private readonly List<string> _order = [];
 
     [Fact]
-    public async Task PG_1_steps_run_in_order_and_what_was_deferred_runs_last()
+    public async Task Steps_run_in_order_and_what_was_deferred_runs_last()
     {
         var result = await RunAsync(Step("a", last: "aDefer"), Step("b"));
 
@@ -15,7 +15,7 @@ public sealed class OperationRunnerTests
     }
 
     [Fact]
-    public async Task PG_2_a_failed_step_is_followed_by_its_own_deferred_action_and_its_error_comes_out()
+    public async Task A_failed_step_is_followed_by_its_own_deferred_action_and_its_error_comes_out()
     {
         var error = new PgClusterException(Reason.PauseTimeout, "a failed");
         var result = await RunAsync(Step("a", last: "aDefer", fails: error), Step("b"));
@@ -168,7 +168,7 @@ public sealed class OperationRunnerTests
     }
 
     [Fact]
-    public async Task PG_33_undo_has_a_budget_that_begins_with_the_undo()
+    public async Task Undo_has_a_budget_that_begins_with_the_undo()
     {
         // A run longer than the undo budget: the original cut its clean-up off ten seconds after the start of the run.
         var budget = TimeSpan.FromMilliseconds(300);

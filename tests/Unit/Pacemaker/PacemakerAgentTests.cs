@@ -68,7 +68,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _agent.DisposeAsync();
 
     [Fact]
-    public async Task PG_18_changes_are_told_in_their_order_and_once()
+    public async Task Changes_are_told_in_their_order_and_once()
     {
         var seen = new Queue<Cib>(new[] { SampleCib.Of("HS:sync", "HS:async", "PRI"), SampleCib.Of("HS:async", "PRI", "HS:sync"), SampleCib.Of("HS:async", "HS:sync", "PRI") }.SelectMany(c => new[] { c, c }));
         _pacemaker.ReadAsync(Token).ReturnsForAnyArgs(_ => Task.FromResult(seen.Count > 1 ? seen.Dequeue() : seen.Peek()));
@@ -81,7 +81,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PG_35_a_key_that_somebody_changed_or_deleted_is_written_again()
+    public async Task A_key_that_somebody_changed_or_deleted_is_written_again()
     {
         Put("/master", "10.0.0.9");
         await RunUntilAsync(() => _keys["/master"].Value == "10.0.0.2");
@@ -91,7 +91,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PG_15_without_quorum_nothing_is_published()
+    public async Task Without_quorum_nothing_is_published()
     {
         Sees(SampleCib.Parse(["STOP", "PRI", "HS:sync"], quorum: false, maintenance: false));
         await RunUntilAsync(() => Logged().Any(m => m.Contains("no quorum", StringComparison.Ordinal)));
@@ -197,7 +197,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     [InlineData("pg01", "it does not")]
     [InlineData("pg02", "PRI")]
     [InlineData("pg09", "it does not know it")]
-    public async Task PG_9_nobody_but_the_synchronous_standby_is_asked_for(string target, string evidence)
+    public async Task Nobody_but_the_synchronous_standby_is_asked_for(string target, string evidence)
     {
         Sees(SampleCib.Of("it does not stream", "PRI", "HS:sync"));
         var held = Put("/master/lock", "");
@@ -210,7 +210,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PG_7_pgcm_s_migrate_moves_to_the_synchronous_standby_and_says_where_it_will_be()
+    public async Task Pgcm_s_migrate_moves_to_the_synchronous_standby_and_says_where_it_will_be()
     {
         Put("/master/lock", "");
 
@@ -221,7 +221,7 @@ public sealed class PacemakerAgentTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PG_8_to_PG_11_what_keeps_pgcm_s_migrate_from_it_is_said_in_its_words()
+    public async Task What_keeps_pgcm_s_migrate_from_it_is_said_in_its_words()
     {
         Put("/master/lock", "");
         _pacemaker.ReadAsync(Token).ThrowsAsyncForAnyArgs(new PgClusterException(Reason.PacemakerUnavailable, "oops"));

@@ -27,7 +27,7 @@ public sealed class PacemakerRolesTests
     [InlineData("sync-host-off-just-noticed", "xPA")]
     [InlineData("sync-host-off-settled", "xPS")]
     [InlineData("sync-node-in-standby", "SP-")]
-    public void PG_14_roles_are_those_of_the_servers_that_run(string recorded, string roles)
+    public void Roles_are_those_of_the_servers_that_run(string recorded, string roles)
     {
         var read = PacemakerRoles.Of(RecordedCib.Parse(recorded));
 
@@ -38,7 +38,7 @@ public sealed class PacemakerRolesTests
     }
 
     [Fact]
-    public void PG_15_without_quorum_nobody_is_believed()
+    public void Without_quorum_nobody_is_believed()
     {
         var refused = Assert.Throws<PgClusterException>(() => PacemakerRoles.Of(RecordedCib.Parse("primary-cut-minority-side")));
 
@@ -46,7 +46,7 @@ public sealed class PacemakerRolesTests
     }
 
     [Fact]
-    public void PG_16_a_role_that_nobody_has_is_no_error()
+    public void A_role_that_nobody_has_is_no_error()
     {
         var roles = PacemakerRoles.Of(RecordedCib.Parse("sync-node-in-standby"));
 

@@ -16,7 +16,7 @@ public sealed class PacemakerToolsTests : IDisposable
     public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     [Fact]
-    public async Task PG_17_an_id_is_resolved_by_corosync_and_anything_else_is_refused_before_it_is_asked()
+    public async Task An_id_is_resolved_by_corosync_and_anything_else_is_refused_before_it_is_asked()
     {
         Script("corosync-cfgtool", "printf '172.17.0.4\\n'");
 
@@ -42,11 +42,11 @@ public sealed class PacemakerToolsTests : IDisposable
     }
 
     [Fact]
-    public async Task PG_17_a_tool_that_is_not_there_is_named() =>
+    public async Task A_tool_that_is_not_there_is_named() =>
         Assert.Equal(Reason.MissingProgram, (await Assert.ThrowsAsync<PgClusterException>(() => Tools().GetAddressAsync("1", Token))).Reason);
 
     [Fact]
-    public async Task PG_8_a_query_that_fails_says_why()
+    public async Task A_query_that_fails_says_why()
     {
         Script("cibadmin", "echo oops >&2; exit 102");
 

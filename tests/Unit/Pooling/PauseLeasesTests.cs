@@ -152,7 +152,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PG_3_expiry_0_is_refused_where_a_lease_has_to_end()
+    public async Task Expiry_0_is_refused_where_a_lease_has_to_end()
     {
         var error = await Assert.ThrowsAsync<PgClusterException>(() => _keeper.PauseAsync("a", "me", Seconds(5), TimeSpan.Zero, Token));
 
@@ -161,7 +161,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PG_4_pause_is_resumed_when_its_expiry_is_over()
+    public async Task Pause_is_resumed_when_its_expiry_is_over()
     {
         await _keeper.PauseAsync("a", "me", Seconds(5), Seconds(1), Token);
         Assert.Equal("pause", await _console.NextCallAsync());
@@ -203,7 +203,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PG_5_error_of_the_pooler_comes_out_while_the_deadline_is_open_and_nothing_stays_paused()
+    public async Task Error_of_the_pooler_comes_out_while_the_deadline_is_open_and_nothing_stays_paused()
     {
         _console.OnPause = _ => throw new PgClusterException(Reason.PoolerUnreachable, "oops");
 
@@ -216,7 +216,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PG_6_timeout_0_is_exceeded_before_it_begins()
+    public async Task Timeout_0_is_exceeded_before_it_begins()
     {
         _console.OnPause = _ => throw new PgClusterException(Reason.PoolerUnreachable, "oops");
 
@@ -244,7 +244,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PG_34_expiry_of_an_ended_pause_does_not_resume_the_one_after_it()
+    public async Task Expiry_of_an_ended_pause_does_not_resume_the_one_after_it()
     {
         await _keeper.PauseAsync("first", "me", Seconds(5), Seconds(25), Token);
         await _keeper.ResumeAsync("first", Token);
@@ -263,7 +263,7 @@ public sealed class PauseLeasesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task PG_34_a_timer_that_fires_although_its_pause_was_replaced_does_nothing()
+    public async Task A_timer_that_fires_although_its_pause_was_replaced_does_nothing()
     {
         // The worst case: the callback was on its way already when the timer was disposed.
         var late = new LateTimers(_time);

@@ -8,11 +8,11 @@ public sealed class RolePlannerTests
     private static readonly RoleRequest Request = new();
 
     [Theory]
-    // DQ-4 to DQ-8: a cluster as it grows.
+    // A cluster as it grows.
     [InlineData("1V 2P 3P", "2P-V 3P-V", "VVV")]
     [InlineData("1V 2V 3V 4P", "4P-S", "VVVS")]
     [InlineData("1V 2V 3V 4S 5S 6S 7P", "", "VVVSSSP")]
-    // DQ-16, DQ-17, DQ-20 to DQ-22: members are lost.
+    // Members are lost.
     [InlineData("1V 2V 3V-off 4S", "4S-V 3V-P", "VVPV")]
     [InlineData("1V(0) 2V(1) 3V-off(2) 4S(0) 5S(1) 6S(2)", "6S-V 3V-P", "VVPSSV")]
     [InlineData("1V 2V 3V-off 4S-off", "", "VVVS")]
@@ -31,15 +31,15 @@ public sealed class RolePlannerTests
     }
 
     [Theory]
-    // DQ-9, DQ-11, DQ-14: the place is taken first, then left.
+    // The place is taken first, then left.
     [InlineData("1V 2V 3V 4S", "3", "4S-V 3V-P")]
     [InlineData("1V(0) 2V(1) 3V(2) 4S(0) 5S(1) 6S(2)", "3", "6S-V 3V-P")]
     [InlineData("1V 2V 3V 4S 5S 6S 7P", "5", "7P-S 5S-P")]
-    // DQ-10, DQ-15: the primary moves in between.
+    // The primary moves in between.
     [InlineData("1V 2P", "1", "2P-V >2 1V-P")]
     [InlineData("1V 2V 3V 4S", "1", "4S-V >2 1V-P")]
     [InlineData("1V(a) 2V(a) 3V(b) 4S(b,9)", "1", "4S-V >3 1V-P")]
-    // DQ-13: nobody is left to take the place.
+    // Nobody is left to take the place.
     [InlineData("1V 2V 3V", "1", ">2")]
     [InlineData("1V", "1", "")]
     [InlineData("1V 2V 3V", "3", "")]

@@ -6,7 +6,7 @@ namespace PgCluster.Tests.Unit.Switchover;
 public sealed class ConnectionTagTests
 {
     [Fact]
-    public void SW_1_the_tag_has_the_form_of_the_specification()
+    public void The_tag_has_the_form_of_the_specification()
     {
         var tag = new ConnectionTag { Version = "v0.31.0", Type = 'A', Id = Guid.Empty };
 
@@ -22,7 +22,7 @@ public sealed class ConnectionTagTests
     [InlineData('B', false)]
     [InlineData('C', true)]
     [InlineData('D', true)]
-    public void SW_1_a_tag_is_read_back(char type, bool isNext)
+    public void A_tag_is_read_back(char type, bool isNext)
     {
         var tag = new ConnectionTag { Version = "1.0.0", Type = type, Id = Guid.Parse("01234567-89ab-cdef-0123-456789abcdef") };
 
@@ -34,7 +34,7 @@ public sealed class ConnectionTagTests
     [InlineData("GoAlert", 24)]
     [InlineData("PgCluster", 22)]
     [InlineData("ABCDEFGHIJKLMNOPQRST", 11)]
-    public void SW_1_the_version_is_cut_so_that_the_server_cuts_nothing(string product, int length)
+    public void The_version_is_cut_so_that_the_server_cuts_nothing(string product, int length)
     {
         var name = new ConnectionTag { Version = new string('9', 40), Type = 'D', Id = Guid.NewGuid() }.Format(product);
 
@@ -57,7 +57,7 @@ public sealed class ConnectionTagTests
     [InlineData("PgCluster v1 SWO:A:AAAA", "the id is not 16 bytes")]
     [InlineData("PgCluster v1 SWO:A:", "the id is not 16 bytes")]
     [InlineData("PgCluster v1 SWO:A:AAAAAAAAAAAAAAAAAAAA!!", "the id is not 16 bytes")]
-    public void SW_1_what_is_no_tag_is_said(string name, string expected)
+    public void What_is_no_tag_is_said(string name, string expected)
     {
         Assert.Null(ConnectionTag.TryParse(name, ConnectionTag.DefaultProduct, out var error));
         Assert.StartsWith(expected, error, StringComparison.Ordinal);

@@ -10,7 +10,7 @@ public sealed class PauseTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task SW_9_shutdown_while_pausing_fails_the_pause()
+    public async Task Shutdown_while_pausing_fails_the_pause()
     {
         var part = new FakePart();
         var lifecycle = await ReadyAsync(part);
@@ -27,7 +27,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task SW_9_shutdown_while_paused_ends()
+    public async Task Shutdown_while_paused_ends()
     {
         var part = new FakePart();
         var lifecycle = await PausedAsync(part);
@@ -41,7 +41,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task SW_9_pause_then_resume_is_ready_again()
+    public async Task Pause_then_resume_is_ready_again()
     {
         var part = new FakePart();
         var lifecycle = await PausedAsync(part);
@@ -54,7 +54,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task SW_9_resume_while_pausing_ends_the_pause()
+    public async Task Resume_while_pausing_ends_the_pause()
     {
         var part = new FakePart { IsDeaf = true };
         var lifecycle = await ReadyAsync(part);
@@ -69,7 +69,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task SW_9_a_pause_that_fails_leaves_it_ready()
+    public async Task A_pause_that_fails_leaves_it_ready()
     {
         var part = new FakePart();
         var lifecycle = await ReadyAsync(part);
@@ -82,7 +82,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task SW_9_what_is_out_of_order_is_refused()
+    public async Task What_is_out_of_order_is_refused()
     {
         var lifecycle = new PauseLifecycle(null);
         await RefusedAsync("not started", () => lifecycle.PauseAsync(Token));
@@ -97,7 +97,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task SW_10_all_parts_pause()
+    public async Task All_parts_pause()
     {
         FakePart[] parts = [new(), new()];
         var pause = new PauseGroup(parts).PauseAsync(Token);
@@ -114,7 +114,7 @@ public sealed class PauseTests
     [InlineData("before", false)]
     [InlineData("after success", false)]
     [InlineData("after success", true)]
-    public async Task SW_10_a_cancelled_pause_resumes_all(string when, bool isDeaf)
+    public async Task A_cancelled_pause_resumes_all(string when, bool isDeaf)
     {
         FakePart[] parts = [new(), new() { IsDeaf = isDeaf }];
         using var caller = new CancellationTokenSource();
@@ -136,7 +136,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task SW_10_a_failed_part_resumes_all_and_its_error_comes_out()
+    public async Task A_failed_part_resumes_all_and_its_error_comes_out()
     {
         FakePart[] parts = [new(), new(), new() { IsDeaf = true }];
         parts[0].Pause.SetResult();
@@ -151,7 +151,7 @@ public sealed class PauseTests
     }
 
     [Fact]
-    public async Task SW_10_a_part_that_fails_to_resume_keeps_no_other_from_it()
+    public async Task A_part_that_fails_to_resume_keeps_no_other_from_it()
     {
         FakePart[] parts = [new() { ResumeError = new InvalidOperationException("stuck") }, new()];
 

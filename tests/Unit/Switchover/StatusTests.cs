@@ -24,11 +24,11 @@ public sealed class StatusTests
 
     [Theory]
     [MemberData(nameof(Ids))]
-    public void SW_4_both_databases_have_to_be_the_right_ones(Guid current, Guid next, string? expected) =>
+    public void Both_databases_have_to_be_the_right_ones(Guid current, Guid next, string? expected) =>
         Assert.Equal(expected, NodeValidation.CheckIds(Data(current, next), Current, Next));
 
     [Fact]
-    public void SW_5_a_name_is_mapped_to_its_node()
+    public void A_name_is_mapped_to_its_node()
     {
         var (node, connection) = StatusAggregator.Identify(new("foobar", IsNext: true, 3));
         Assert.Equal("unknown-foobar", node);
@@ -50,7 +50,7 @@ public sealed class StatusTests
     [InlineData("1.0.0:D:next", null)]
     [InlineData("1.0.0:A,1.0.1:B", "node has multiple versions: 1.0.0 and 1.0.1")]
     [InlineData("1.0.0:A,1.0.0:B,1.0.0:C:next", null)]
-    public void SW_6_connections_have_to_be_where_they_belong(string connections, string? expected)
+    public void Connections_have_to_be_where_they_belong(string connections, string? expected)
     {
         var list = connections.Split(',', StringSplitOptions.RemoveEmptyEntries).Select(text => text.Split(':')).Select(parts =>
             new SwitchoverConnectionCount { Name = "x", Version = parts[0], Type = parts[1], IsNext = parts.Length > 2, Count = 1 }).ToList();
@@ -59,7 +59,7 @@ public sealed class StatusTests
     }
 
     [Fact]
-    public void SW_7_participants_and_strangers_come_together()
+    public void Participants_and_strangers_come_together()
     {
         var view = SwitchoverView.Initial with
         {

@@ -62,7 +62,7 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task SW_12_without_an_executor_a_reset_ends_in_unknown()
+    public async Task Without_an_executor_a_reset_ends_in_unknown()
     {
         await _other.StartAsync(Token);
         await _other.ResetAsync(Token);
@@ -77,7 +77,7 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task SW_15_execute_needs_idle()
+    public async Task Execute_needs_idle()
     {
         await RefusedAsync();
         await IdleAsync();
@@ -93,7 +93,7 @@ public sealed class SwitchoverNodeTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task SW_16_reset_after_the_flip_is_refused_and_changes_nothing()
+    public async Task Reset_after_the_flip_is_refused_and_changes_nothing()
     {
         await IdleAsync();
         var before = _log.Messages.Count;

@@ -217,7 +217,7 @@ public sealed class SwitchoverPreflightTests
     }
 
     [Fact]
-    public void SW_19_cycles_and_self_references_pass_and_are_named()
+    public void Cycles_and_self_references_pass_and_are_named()
     {
         var facts = Keys(Facts.Key("t", "t"));
         var catalog = facts.Source.Catalog with { Tables = [Facts.Table("a"), Facts.Table("b"), Facts.Table("c"), Facts.Table("t")] };
@@ -230,7 +230,7 @@ public sealed class SwitchoverPreflightTests
     }
 
     [Fact]
-    public void SW_16_a_source_that_was_left_is_refused_with_what_to_do()
+    public void A_source_that_was_left_is_refused_with_what_to_do()
     {
         var assessment = SwitchoverPreflight.Assess(Source(s => s with { State = "use_next_db" }), Facts.Options);
         Assert.False(assessment.Ready);

@@ -182,7 +182,7 @@ public sealed class SwitchoverStateMachineTests
     [InlineData(S.Syncing)]
     [InlineData(S.Pausing)]
     [InlineData(S.Executing)]
-    public void SW_11_a_node_that_appears_aborts(S state)
+    public void A_node_that_appears_aborts(S state)
     {
         var (after, effects) = SwitchoverStateMachine.Apply(ViewIn(state), Message(T.Hello, Guid.Empty, Stranger), Other);
 
@@ -191,7 +191,7 @@ public sealed class SwitchoverStateMachineTests
     }
 
     [Fact]
-    public void SW_12_silence_after_a_reset_ends_in_unknown()
+    public void Silence_after_a_reset_ends_in_unknown()
     {
         var reset = Message(T.Reset, Guid.Empty, Other);
         var view = SwitchoverStateMachine.Apply(SwitchoverView.Initial, reset, Other).View;
