@@ -81,7 +81,7 @@ sealed class NativeAgent(Repository repository, TextWriter log)
         return null;
     }
 
-    static string RuntimeIdentifier => $"linux-{(RuntimeInformation.RuntimeIdentifier.Contains("musl", StringComparison.Ordinal) ? "musl-" : "")}{RuntimeInformation.OSArchitecture}".ToLowerInvariant();
+    static string RuntimeIdentifier => (RuntimeInformation.RuntimeIdentifier.Contains("musl", StringComparison.Ordinal) ? "linux-musl-" : "linux-") + RuntimeInformation.OSArchitecture.ToString().ToLowerInvariant();
 
     /// <summary>A digest of everything that goes into the program: other times of the same files make no other program.</summary>
     async Task<string> StateAsync(CancellationToken cancellationToken)

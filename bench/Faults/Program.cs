@@ -106,7 +106,8 @@ async Task RunAsync(FaultRunner runner, Fault fault, int round, Random chance, T
 {
     var result = await runner.RunAsync(fault, round, chance, hold, cancellationToken);
     BenchOutput.Progress(FormattableString.Invariant(
-        $"{fault.Name} {round} ({result.Mode}): {(result.Broken.Count == 0 ? "held" : "BROKE: " + string.Join("; ", result.Broken))}; gap {result.Clients?.WriteGapMs ?? double.NaN:0} ms, {result.Clients?.ClientErrors} errors, {result.Clients?.Commits} commits, sound after {result.SoundAfterSeconds ?? double.NaN:0.0} s ({result.SoundAfterHealSeconds ?? double.NaN:0.0} s after it was healed){(result.Clients?.Errors is { Count: > 0 } errors ? $"; errors: {string.Join("; ", errors)}" : "")}"));
+        $"{fault.Name} {round} ({result.Mode}): {(result.Broken.Count == 0 ? "held" : "BROKE: " + string.Join("; ", result.Broken))}; gap {result.Clients?.WriteGapMs ?? double.NaN:0} ms, {result.Clients?.ClientErrors} errors, {result.Clients?.Commits} commits, sound after {result.SoundAfterSeconds ?? double.NaN:0.0} s ({result.SoundAfterHealSeconds ?? double.NaN:0.0} s after it was healed)")
+        + (result.Clients?.Errors is { Count: > 0 } errors ? $"; errors: {string.Join("; ", errors)}" : ""));
 }
 
 // The same in every run, unlike string's own.

@@ -118,6 +118,7 @@ internal sealed class TrialRunner(HostNetwork network, UnplannedOptions options)
 
     private static void Say(Trial trial) => BenchOutput.Progress(trial.Clients is { } clients
         ? FormattableString.Invariant(
-            $"round {trial.Round}: {trial.Contender} {trial.Crash}: gap {clients.WriteGapMs:0} ms, {clients.ClientErrors} errors, {clients.HungWriters} hung, {clients.LostCommits} lost, {clients.Commits} commits{(clients.Errors is { Count: > 0 } errors ? $"; errors: {string.Join("; ", errors)}" : "")}")
+            $"round {trial.Round}: {trial.Contender} {trial.Crash}: gap {clients.WriteGapMs:0} ms, {clients.ClientErrors} errors, {clients.HungWriters} hung, {clients.LostCommits} lost, {clients.Commits} commits")
+            + (clients.Errors is { Count: > 0 } errors ? $"; errors: {string.Join("; ", errors)}" : "")
         : FormattableString.Invariant($"round {trial.Round}: {trial.Contender} {trial.Crash}: not measured: {trial.Failure}"));
 }

@@ -42,7 +42,8 @@ internal sealed partial class CallerAccess(ClusterConfig config, bool isPgcm, IL
         {
             throw new PgClusterException(
                 Reason.NotPermitted,
-                $"The certificate of '{names[0]}' may not call {method}: that is for {(needed == CallerRole.Operator ? "the cluster's hosts, and for the names in tls.operators of its configuration" : "the cluster's hosts")}.");
+                $"The certificate of '{names[0]}' may not call {method}: that is for the cluster's hosts"
+                    + (needed == CallerRole.Operator ? ", and for the names in tls.operators of its configuration." : "."));
         }
 
         if (CertificateRoles.Changes(method))

@@ -14,13 +14,14 @@ internal sealed class Chart(double from, double to)
     /// <summary>A bar, or with a height from 0 to 1 a column. The shortest still has its outline.</summary>
     public Html Bar(double start, double end, string style, string tip, double? height = null) => Html.If(
         Shows(start, end),
-        $"<rect class='{style}' x='{X(start):0.##}%' width='{Math.Max(0.05, X(end) - X(start)):0.##}%' y='{100 - (height * 100) ?? 18:0.#}%' height='{height * 100 ?? 64:0.#}%'><title>{tip}</title></rect>");
+        $"""<rect class='{style}' x='{X(start):0.##}%' width='{Math.Max(0.05, X(end) - X(start)):0.##}%' y='{100 - (height * 100) ?? 18:0.#}%' height='{height * 100 ?? 64:0.#}%'><title>{tip}</title></rect>""");
 
     public void Row(string name, string value, IEnumerable<Html> bars, string style = "")
     {
         var band = Band is var (start, end) ? Bar(start, end, "waiting", "clients wait", 1) : default;
         var mark = Mark is { } at && Shows(at, at) ? Html.Of($"<line x1='{X(at):0.##}%' x2='{X(at):0.##}%' y2='100%'/>") : default;
-        _rows.Add(Html.Of($"<div class='row {style}'><span>{name}</span><svg role='img' aria-label='{name}'>{band}{bars}{mark}</svg><span>{value}</span></div>\n"));
+        var picture = Html.Of($"<svg role='img' aria-label='{name}'>{band}{bars}{mark}</svg>");
+        _rows.Add(Html.Of($"<div class='row {style}'><span>{name}</span>{picture}<span>{value}</span></div>\n"));
     }
 
     public void Gap() => Row("", "", [], "gap");

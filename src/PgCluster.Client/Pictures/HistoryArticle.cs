@@ -34,7 +34,7 @@ internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, Dat
     private static string Day(DateTimeOffset time) => Invariant($"{time.UtcDateTime:MMM d HH:mm:ss}");
 
     private static Html Row(OperationReport r) => Of(
-        $"<tr><td>{Day(r.StartedAt)}<th>{r.Kind}<td class='{Words.ToneOf(r.Outcome)}'>{r.Outcome}<td class='names'>{Words.Subject(r)}<td>{Time(r.DurationSeconds)}<td class='text'>{r.Why} <span class='Faint'>by {r.Actor}</span> <span class='Bad' title='{r.Error}'>{r.ErrorReason}</span>");
+        $"""<tr><td>{Day(r.StartedAt)}<th>{r.Kind}<td class='{Words.ToneOf(r.Outcome)}'>{r.Outcome}<td class='names'>{Words.Subject(r)}<td>{Time(r.DurationSeconds)}<td class='text'>{r.Why} <span class='Faint'>by {r.Actor}</span> <span class='Bad' title='{r.Error}'>{r.ErrorReason}</span>""");
 
     private Html Primaries()
     {
@@ -55,7 +55,8 @@ internal sealed class HistoryArticle(IReadOnlyList<OperationReport> history, Dat
             chart.Row(node.Key, Time(node.Sum(t => t.End - t.Start)), node.Select(t => chart.Bar(t.Start, t.End, t.Began is { Forced: true } ? "changing" : "primary", t.Began?.Why ?? "")), "lane");
         }
 
-        return If(terms.Count > 0, $"<h2>Who was the primary</h2>{chart.Draw(at => Day(from.AddSeconds(at)), ("primary", "primary"), ("changing", "primary after an unplanned failover"))}");
+        var drawn = chart.Draw(at => Day(from.AddSeconds(at)), ("primary", "primary"), ("changing", "primary after an unplanned failover"));
+        return If(terms.Count > 0, $"<h2>Who was the primary</h2>{drawn}");
 
         double At(OperationReport report) => (report.StartedAt - from).TotalSeconds;
     }

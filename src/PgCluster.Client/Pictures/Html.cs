@@ -50,7 +50,8 @@ internal readonly struct Html
         var passed = checks.Where(c => c.Status == CheckStatus.Passed).ToList();
         var findings = checks.Except(passed).OrderByDescending(c => c.Status).Select(c => Finding(Words.ToneOf(c.Status), $"{c.Status}: {c.Name}", c.Evidence, c.Remedy));
         var rows = passed.Select(c => Of($"<tr><th>{c.Name}<td class='text'>{c.Evidence}"));
-        return Of($"{findings}{If(passed.Count > 0, $"<details><summary>{passed.Count} of {checks.Count} checks passed</summary><table>{rows}</table></details>")}");
+        var details = Of($"<details><summary>{passed.Count} of {checks.Count} checks passed</summary><table>{rows}</table></details>");
+        return Of($"{findings}{If(passed.Count > 0, $"{details}")}");
     }
 
     public static Html Finding(Tone tone, string title, string text, string remedy = "") =>

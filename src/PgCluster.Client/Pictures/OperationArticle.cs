@@ -31,7 +31,7 @@ internal sealed class OperationArticle(OperationReport report, WriteGapReport? w
         """);
 
     private static Html Row(StepReport step) => Of(
-        $"<tr><th>{Label(step)}<td>{Time(step.StartedSeconds)}<td>{Time(step.ElapsedSeconds)}<td class='names'>{step.Node}<td class='text'>{If(!step.Succeeded, $"<b class='Bad'>Failed:</b> ")}{step.Detail}");
+        $"""<tr><th>{Label(step)}<td>{Time(step.StartedSeconds)}<td>{Time(step.ElapsedSeconds)}<td class='names'>{step.Node}<td class='text'>{If(!step.Succeeded, $"<b class='Bad'>Failed:</b> ")}{step.Detail}""");
 
     private Html Topology() => report.Plan?.Nodes is { } before
         ? Of($"<div class='pair'>{Tree("Before", before)}{(after is null ? default : Tree("After", after))}</div>")

@@ -38,7 +38,7 @@ internal sealed class OperationPrompt(CmdletPipeline pipeline, IOperation operat
 
     /// <summary>How many steps a plan has, and which is its point of no return.</summary>
     public static string CountSteps(OperationPlan plan) =>
-        $"{plan.Steps.Count} steps{(plan.Steps.FirstOrDefault(s => s.PointOfNoReturn) is { } last ? $", point of no return at step {last.Number} ({last.Name})" : "")}";
+        $"{plan.Steps.Count} steps" + (plan.Steps.FirstOrDefault(s => s.PointOfNoReturn) is { } last ? $", point of no return at step {last.Number} ({last.Name})" : "");
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {

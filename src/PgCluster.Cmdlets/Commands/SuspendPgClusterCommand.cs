@@ -28,9 +28,10 @@ public sealed class SuspendPgClusterCommand : ClusterCmdlet
     protected override async Task RunAsync(CmdletPipeline pipeline, CancellationToken cancellationToken)
     {
         var standing = await Cluster.FindSuspensionAsync(Caller.Name, Force, cancellationToken);
+        var earlier = standing is null ? "" : string.Create(CultureInfo.InvariantCulture, $" (instead of until {standing.Until.ToUniversalTime():u} by {standing.Owner}: {standing.Why})");
         var change = string.Create(
             CultureInfo.InvariantCulture,
-            $"Suspend automatic failover of cluster '{Session.Cluster}' for {Duration:c}: {Reason}{(standing is null ? "" : $" (instead of until {standing.Until.ToUniversalTime():u} by {standing.Owner}: {standing.Why})")}");
+            $"Suspend automatic failover of cluster '{Session.Cluster}' for {Duration:c}: {Reason}{earlier}");
         if ((await pipeline.ShouldProcessAsync(change, $"{change}\nContinue?", "Suspend-PgCluster")).Yes)
         {
             await pipeline.WriteAsync(await Cluster.SuspendAsync(Duration, Reason, Caller.Name, Force, cancellationToken));

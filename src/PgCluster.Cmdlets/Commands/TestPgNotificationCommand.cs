@@ -37,7 +37,7 @@ public sealed class TestPgNotificationCommand : ClusterCmdlet
         var results = await Task.WhenAll(receivers.SelectMany(_ => nodes, (receiver, node) => diagnostics.TestNotificationAsync(node, receiver, cancellationToken)));
         if (results.Length == 0)
         {
-            pipeline.Warning($"Nothing was sent: {(diagnostics.Receivers.Count == 0 ? $"the configuration of '{Session.Cluster}' has no [[notifications]]" : "no receiver or no node matches")}.");
+            pipeline.Warning(diagnostics.Receivers.Count == 0 ? $"Nothing was sent: the configuration of '{Session.Cluster}' has no [[notifications]]." : "Nothing was sent: no receiver or no node matches.");
         }
 
         foreach (var result in results)

@@ -92,7 +92,7 @@ static class PgcmFile
 
             context.Problem(
                 context.InFile(unknown.KeyPosition),
-                $"unknown key {TomlText.Quote(unknown.Key)}; {(Suggestion.For(unknown.Key, Keys) is { } near ? $"did you mean {near}?" : "expected a key of pgsql-cluster-manager, or a table of ours")}");
+                $"unknown key {TomlText.Quote(unknown.Key)}; " + (Suggestion.For(unknown.Key, Keys) is { } near ? $"did you mean {near}?" : "expected a key of pgsql-cluster-manager, or a table of ours"));
         }
 
         foreach (var (name, key) in ReadAs)

@@ -80,7 +80,7 @@ internal static class AdoptionChecks
                 "set primary_conninfo with the node's name as application_name and the primary's host of the configuration, and restart it")
             : new("StreamingNames", CheckStatus.Passed, renamed.Length == 0
                 ? "every standby streams from the primary under its node's name"
-                : $"{string.Join(", ", renamed.Select(n => $"{n.Name} streams as {n.Survey!.StreamsAs} from {n.Survey.Server.UpstreamAddress}"))}: a reload changes that to its node's name and the configured host");
+                : string.Join(", ", renamed.Select(n => $"{n.Name} streams as {n.Survey!.StreamsAs} from {n.Survey.Server.UpstreamAddress}")) + ": a reload changes that to its node's name and the configured host");
     }
 
     /// <summary>Under management every standby streams from the primary: who has spared it that will want to know.</summary>

@@ -38,7 +38,7 @@ internal sealed class NativeManager : IClusterManager
             // Nobody is to take over then, and the leader goes on without its guard: that somebody could is no promise that is broken.
             { Suspended: true } outlook when outlook.Winner is null || !outlook.Vouched =>
                 new("Successor", CheckStatus.Warning,
-                    $"nobody is to take over now, and nobody could: {(facts.Leader is { } leader && facts.LastLeader is { MayStillRun: true } ? $"{leader.Node} leads without its guard" : outlook.Evidence)}",
+                    "nobody is to take over now, and nobody could: " + (facts.Leader is { } leader && facts.LastLeader is { MayStillRun: true } ? $"{leader.Node} leads without its guard" : outlook.Evidence),
                     "it is checked anew when automatic failover is on again", Reason.NoEligibleCandidate),
             { Winner: null } outlook => new("Successor", CheckStatus.Failed, $"nobody could take over now: {outlook.Evidence}", "see Invoke-PgElection -WhatIf for what speaks against each", Reason.NoEligibleCandidate),
             { Vouched: false } outlook => new("Successor", CheckStatus.Failed, $"{outlook.Winner} would take over, but nobody vouches for every acknowledged commit: {outlook.Evidence}",

@@ -107,7 +107,7 @@ internal static class PacemakerFailoverChecks
             foreach (var member in pacemaker.Members.Where(m => m.Name == target && m.Failures.Count > 0))
             {
                 yield return new("NoFailures", CheckStatus.Failed,
-                    $"{member.Name} has failed: {string.Join(", ", member.Failures.Select(f => $"{f.Key} {(f.Value == int.MaxValue ? "until Pacemaker gave up" : f.Value.ToString(CultureInfo.InvariantCulture) + " times")}"))}: {member.Evidence}",
+                    $"{member.Name} has failed: " + string.Join(", ", member.Failures.Select(f => f.Value == int.MaxValue ? $"{f.Key} until Pacemaker gave up" : string.Create(CultureInfo.InvariantCulture, $"{f.Key} {f.Value} times"))) + $": {member.Evidence}",
                     $"see why, then crm_resource --cleanup --node {member.Name}", Reason.PreflightFailed);
             }
         }

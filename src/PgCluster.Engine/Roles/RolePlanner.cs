@@ -266,7 +266,7 @@ internal static class RolePlanner
                 : After(MemberRole.Voter, member) ?? Enough(census.Voters, "voters");
             return member.Role == MemberRole.StandBy
                 ? $"is a non-voting standby already; no voter: {voter}"
-                : $"no voter: {voter}; no non-voting standby: {(RoleRule.IsTooSmall(_after, _request) ? "its primary is alone" : After(MemberRole.StandBy, member) ?? Enough(census.StandBys, "non-voting standbys"))}";
+                : $"no voter: {voter}; no non-voting standby: " + (RoleRule.IsTooSmall(_after, _request) ? "its primary is alone" : After(MemberRole.StandBy, member) ?? Enough(census.StandBys, "non-voting standbys"));
         }
 
         /// <summary>What put the last one that was given this role before a member that could have had it; null when it was given to nobody.</summary>

@@ -94,7 +94,7 @@ internal static class DurabilityRule
                         ? $"{commit} is lost: {without} becomes the primary without it"
                         : left.Length == 0 ? $"{commit}: no standby is left that could take over"
                         : !election.Candidates.Any(c => left.Contains(c.Node)) ? $"{commit}: no node may take over ({election.Evidence})"
-                        : $"{commit}: no node may take over ({string.Join("; ", election.Candidates.Where(c => left.Contains(c.Node)).Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}"))})",
+                        : $"{commit}: no node may take over (" + string.Join("; ", election.Candidates.Where(c => left.Contains(c.Node)).Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}")) + ")",
                     Advice = Advise(verdict, config, name, lost, standbys, left),
                 };
             }

@@ -73,7 +73,7 @@ internal sealed record ClusterView
 
     /// <summary>The evidence of a check that nobody runs as a primary: what each node is instead.</summary>
     public string NoPrimaryEvidence =>
-        $"no node runs as a primary: {string.Join("; ", Nodes.Select(n => $"{n.Name} is {n.Node.Role} {n.Node.State}{(n.Node.Evidence.Length == 0 ? "" : $", {n.Node.Evidence}")}"))}";
+        "no node runs as a primary: " + string.Join("; ", Nodes.Select(n => $"{n.Name} is {n.Node.Role} {n.Node.State}{(n.Node.Evidence.Length == 0 ? "" : $", {n.Node.Evidence}")}"));
 
     /// <summary>The node the published address belongs to; null when none.</summary>
     public NodeObservation? PublishedNode =>

@@ -326,7 +326,7 @@ internal sealed class DatabaseMove(
     /// <summary>What a run that failed goes on keeping for the next one, at the cost of the source's disk.</summary>
     private string LeftBehind(OperationReport report) =>
         report.Outcome == OperationOutcome.RolledBack && report.Steps.Any(s => s.Name == StepNames.Track && (s.Succeeded || report.ErrorReason == Reason.SchemaChanged))
-            ? $" ({(definition.Engine == SwitchoverEngine.Logical ? $"slot {RunLinks.Of(_parts!.RunId).Forward} keeps WAL" : "the change log grows")} on the source "
+            ? " (" + (definition.Engine == SwitchoverEngine.Logical ? $"slot {RunLinks.Of(_parts!.RunId).Forward} keeps WAL" : "the change log grows") + " on the source "
                 + "until Start-PgSwitchover goes on or Reset-PgSwitchover removes it)"
             : "";
 

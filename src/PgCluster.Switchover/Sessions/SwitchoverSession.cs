@@ -117,7 +117,8 @@ internal static class SwitchoverSession
     internal static PgClusterException Failure(string what, Exception cause) => cause is PostgresException { SqlState: ['2', '2' or '3', ..] } data
         ? new(
             Reason.DataRejected,
-            $"{what} failed: {data.SqlState} {data.MessageText} -- correct those rows on the source, or what refuses them on the target\n{data.Detail ?? data.Where}".TrimEnd(),
+            $"{what} failed: {data.SqlState} {data.MessageText} -- correct those rows on the source, or what refuses them on the target"
+                + $"\n{data.Detail ?? data.Where}".TrimEnd(),
             cause)
         : new(
             cause is PostgresException { SqlState: PostgresErrorCodes.InsufficientPrivilege } ? Reason.PreflightFailed : Reason.PostgresUnavailable,

@@ -153,7 +153,7 @@ public sealed class ClusterHealthTests(ClusterLab lab)
         catch (TimeoutException e)
         {
             throw new TimeoutException(
-                $"{e.Message} Last seen: {string.Join(" | ", last.Select(n => $"{n.Name} {n.Local} {n.Consensus} {n.HealthyVotes}/{n.Needed}/{n.Voters} {n.Evidence}: {string.Join(", ", n.Votes.Select(v => $"{v} {v.Evidence}"))}"))}", e);
+                $"{e.Message} Last seen: " + string.Join(" | ", last.Select(n => $"{n.Name} {n.Local} {n.Consensus} {n.HealthyVotes}/{n.Needed}/{n.Voters} {n.Evidence}: {string.Join(", ", n.Votes.Select(v => $"{v} {v.Evidence}"))}")), e);
         }
     }
 

@@ -22,7 +22,8 @@ public sealed class AdoptionTests(AdoptionLab lab) : IClassFixture<AdoptionLab>
 
         // As an operator may have it who never needed a name.
         var info = await QueryAsync("pg03", "SELECT current_setting('primary_conninfo')");
-        await QueryAsync("pg03", $"ALTER SYSTEM SET primary_conninfo = '{info.Replace("application_name=pg03", "application_name=walreceiver", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'");
+        info = info.Replace("application_name=pg03", "application_name=walreceiver", StringComparison.Ordinal);
+        await QueryAsync("pg03", $"ALTER SYSTEM SET primary_conninfo = '{info.Replace("'", "''", StringComparison.Ordinal)}'");
         await QueryAsync("pg03", "SELECT pg_reload_conf()");
         await Poll.UntilAsync("pg03 streams under another name", async () => await StreamingAsync() == "pg02,walreceiver");
         var before = await StartedAsync();

@@ -109,7 +109,8 @@ public sealed class PinnedOperationsTests
             $"pgcluster {command}",
             $"  {(plan == rehearsal ? "plan" : "plan, in the field 'operation'")}: {Fields(plan)}",
             .. plan["steps"]!.AsArray().Select(s =>
-                $"    {s!["number"],2} {s["name"],-12} {s["budget_seconds"],6} s  {(IsSet(s["undo"]) ? "undo" : "-"),-4}  {s["node"]}{(IsSet(s["point_of_no_return"]) ? " (point of no return)" : "")}".TrimEnd()),
+                ($"    {s!["number"],2} {s["name"],-12} {s["budget_seconds"],6} s  {(IsSet(s["undo"]) ? "undo" : "-"),-4}  {s["node"]}"
+                    + (IsSet(s["point_of_no_return"]) ? " (point of no return)" : "")).TrimEnd()),
             $"  {title}: {Fields(report)}",
             .. report["steps"]!.AsArray().Select(s => $"       {s!["name"],-12} {s["phase"],-8} {(IsSet(s["succeeded"]) ? "ok" : "failed")}  {s["node"]}".TrimEnd()),
         ]);

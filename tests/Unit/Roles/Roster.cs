@@ -41,6 +41,6 @@ internal static partial class Roster
         };
     }
 
-    [GeneratedRegex(@"^(?<id>\d+)(?<role>[VSP])(?<off>-off)?(?<never>-never)?(?<away>-away)?(?<leaving>-leaving)?(\((?<domain>\w*)(,(?<rank>\d+))?\))?$", RegexOptions.ExplicitCapture)]
+    [GeneratedRegex(@"^(?<id>\d+)(?<role>[VSP])(?<off>-off)?(?<never>-never)?(?<away>-away)?" + @"(?<leaving>-leaving)?(\((?<domain>\w*)(,(?<rank>\d+))?\))?$", RegexOptions.ExplicitCapture)]
     private static partial Regex Form();
 }
