@@ -53,10 +53,6 @@ internal sealed class SimulatedConsole(SimulatedProcess caller, Func<Pooler?> fi
 
     public Task KillAsync(IReadOnlyCollection<string> databases, CancellationToken cancellationToken) => throw new NotSupportedException();
 
-    public Task DisableAsync(string? database, CancellationToken cancellationToken) => throw new NotSupportedException();
-
-    public Task EnableAsync(string? database, CancellationToken cancellationToken) => throw new NotSupportedException();
-
     public ValueTask DisposeAsync() => default;
 
     public async Task<Pooler> ConnectAsync(CancellationToken cancellationToken)
