@@ -88,7 +88,7 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
     {
         var answer = await agent.SurveyAsync(new SurveyRequest { Others = { others.Select(PeerMessages.ToWire) } }, cancellationToken: cancellationToken);
         return NodeSurvey.FromJson(answer.SurveyJson)
-            ?? throw new PgClusterException(Reason.AgentUnreachable, $"the agent of {name} answers in a form this version does not read") { Target = name };
+            ?? throw PeerFailures.Unreadable(Reason.AgentUnreachable, "agent", name);
     }
 
     public Task AdoptAsync(OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken) => agent.AdoptAsync(
@@ -136,14 +136,14 @@ internal sealed class GrpcNodeAgent(string name, NodeAgent.NodeAgentClient agent
         var asked = new AdjustRolesRequest { MaxSteps = request.MaxSteps, PlanOnly = request.PlanOnly, Why = request.Why, Actor = request.Actor };
         var answer = await agent.AdjustRolesAsync(asked, cancellationToken: cancellationToken);
         return RolePlanJson.FromJson(answer.PlanJson)
-            ?? throw new PgClusterException(Reason.AgentUnreachable, $"the agent of {name} answers in a form this version does not read") { Target = name };
+            ?? throw PeerFailures.Unreadable(Reason.AgentUnreachable, "agent", name);
     }
 
     /// <summary>Whoever answers must be who was asked: an order for one node must not reach the server of another.</summary>
     private NodeReport Read(string json)
     {
         var report = NodeReport.FromJson(json)
-            ?? throw new PgClusterException(Reason.AgentUnreachable, $"the agent of {name} answers in a form this version does not read") { Target = name };
+            ?? throw PeerFailures.Unreadable(Reason.AgentUnreachable, "agent", name);
         return report.Name == name
             ? report
             : throw new PgClusterException(

@@ -118,6 +118,7 @@ internal sealed class PostmasterProcess(
 
     internal async Task WaitUntilAcceptingAsync(ProcessIdentity postmaster, CancellationToken cancellationToken)
     {
+        var began = server.Time.GetTimestamp();
         while (true)
         {
             if (!postmaster.IsRunning)
@@ -150,7 +151,10 @@ internal sealed class PostmasterProcess(
                 }
             }
 
-            await server.PollDelayAsync(cancellationToken);
+            // Recovery may take hours, and then a tenth of a second does not count.
+            await (server.Time.GetElapsedTime(began) < TimeSpan.FromSeconds(10)
+                ? server.PollDelayAsync(cancellationToken)
+                : Task.Delay(TimeSpan.FromMilliseconds(100), server.Time, cancellationToken));
         }
     }
 

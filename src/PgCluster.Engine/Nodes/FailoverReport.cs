@@ -32,7 +32,7 @@ internal sealed class FailoverReport(NodeContext node, ElectionBallot ballot)
     {
         var lost = ballot.LastLeader!;
         var why = lost.Left is { } left ? $"{lost.Node} gave its leadership back: {left}" : $"the lease of {lost.Node} ended";
-        var report = node.History.Describe("takeover", why, Began) with
+        var report = node.History.Describe(OperationKinds.Takeover, why, Began) with
         {
             Id = Id,
             Node = null,

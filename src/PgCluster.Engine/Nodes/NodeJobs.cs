@@ -40,6 +40,12 @@ internal sealed class NodeJobs(NodeContext node)
         return job;
     }
 
+    /// <summary>
+    /// Records that a job has started the server, unless the agent has cancelled the job. A step-down cancels it and then stops the
+    /// server, which must not look like an operator's stop.
+    /// </summary>
+    public void NoteStarted(RunningJob job) => node.Intend(i => job.Cancellation is { ByOperator: false } ? i : i.Started());
+
     /// <summary>Cancels the job that runs, if there is one. The task completes when no job runs, and never fails.</summary>
     public Task CancelAsync(string why) => _current is { } job ? CancelAsync(job, new JobCancellation(why)) : Task.CompletedTask;
 

@@ -2,7 +2,6 @@ using PgCluster.Engine.Election;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Membership;
-using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
 using PgCluster.Engine.Synchronous;
 using PgCluster.Engine.Topology;

@@ -35,7 +35,7 @@ internal sealed class NodePromotion(NodeContext node, NodeLeader leader, NodeSte
         var began = node.History.Now;
         var promotion = await PromoteAndPublishAsync(decided, server);
         var why = $"{name} had won the leadership, and its agent ended before it was promoted";
-        node.History.Add(node.History.Describe("takeover", why, began) with
+        node.History.Add(node.History.Describe(OperationKinds.Takeover, why, began) with
         {
             OldPrimary = decided.From,
             NewPrimary = name,

@@ -176,7 +176,7 @@ internal sealed class NodeRejoin(NodeContext node)
         node.LastFailure = null;
         node.HasRewrittenWal = false;
         node.StrandedSince = 0;
-        node.Intend(i => i.Started());
+        node.Jobs.NoteStarted(job);
         return outcome;
     }
 
@@ -217,7 +217,7 @@ internal sealed class NodeRejoin(NodeContext node)
         var loss = method is RejoinMethod.Rewind or RejoinMethod.Clone
             ? string.Create(CultureInfo.InvariantCulture, $"; {plan.DiscardedBytes?.ToString(CultureInfo.InvariantCulture) ?? "an unknown number of"} bytes of its WAL were given up")
             : "";
-        var report = node.History.Describe("rejoin", $"{node.Self.Name} {plan.Why}{loss}{kept}", began);
+        var report = node.History.Describe(OperationKinds.Rejoin, $"{node.Self.Name} {plan.Why}{loss}{kept}", began);
         report = report with
         {
             Outcome = method == RejoinMethod.Impossible ? OperationOutcome.NeedsOperator : OperationOutcome.Succeeded,

@@ -47,9 +47,8 @@ internal sealed class NodeStepDown(NodeContext node)
         using var budget = new CancellationTokenSource(StopBudget, node.Time);
         try
         {
-            // A start that has not yet created its postmaster would do so after the stop, and one that just succeeds resets the intent.
+            // A start that has not yet created its postmaster would otherwise do so after the stop.
             await jobEnded.WaitAsync(budget.Token);
-            node.Intend(i => i.Stop());
             await node.Server.Process.StopAsync(ShutdownMode.Fast, budget.Token);
         }
         catch (Exception e) when (e is PgClusterException or OperationCanceledException)
@@ -59,7 +58,7 @@ internal sealed class NodeStepDown(NodeContext node)
         }
 
         var name = node.Self.Name;
-        node.History.Add(node.History.Describe("step-down", $"{why}; PostgreSQL of {name} was {how}", began) with { OldPrimary = name });
+        node.History.Add(node.History.Describe(OperationKinds.StepDown, $"{why}; PostgreSQL of {name} was {how}", began) with { OldPrimary = name });
         try
         {
             if (term is null || node.Lease.Term == term)

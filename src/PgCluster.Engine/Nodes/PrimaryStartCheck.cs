@@ -80,7 +80,7 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
             NodeLog.StartRefused(node.Logger, why);
         }
 
-        node.History.AddOnce(node.History.Describe("recover", why, node.History.Now) with { Outcome = OperationOutcome.NeedsOperator }, $"{server.Lsn}");
+        node.History.AddOnce(node.History.Describe(OperationKinds.Recover, why, node.History.Now) with { Outcome = OperationOutcome.NeedsOperator }, $"{server.Lsn}");
         return objection;
     }
 }

@@ -32,10 +32,10 @@ internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
             throw;
         }
 
-        node.Intend(i => i.Started());
+        node.Jobs.NoteStarted(job);
         if (recovery is not null)
         {
-            node.History.Add(node.History.Describe("recover", recovery, began) with { OldPrimary = name, NewPrimary = name });
+            node.History.Add(node.History.Describe(OperationKinds.Recover, recovery, began) with { OldPrimary = name, NewPrimary = name });
         }
 
         OnPrimaryStartEnded?.Invoke(true);
@@ -53,7 +53,7 @@ internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
             if (start.IsCompletedSuccessfully || !(start.IsCompleted || token.IsCancellationRequested))
             {
                 // Also when it is still replaying: from here on, a server that an operator stops stays down.
-                node.Intend(i => i.Started());
+                node.Jobs.NoteStarted(job);
             }
 
             await start;
@@ -61,7 +61,7 @@ internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
         catch (OperationCanceledException) when (job.Cancellation is { ByOperator: true })
         {
             await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
-            node.Intend(i => i.Started());
+            node.Jobs.NoteStarted(job);
             throw;
         }
     }, cancellationToken, admitsCommands: true);
