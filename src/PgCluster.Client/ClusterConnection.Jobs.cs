@@ -1,5 +1,3 @@
-using PgCluster.Core.Operations;
-
 namespace PgCluster.Client;
 
 // The jobs of the agents.
