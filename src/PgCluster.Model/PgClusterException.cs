@@ -16,8 +16,15 @@ public sealed class PgClusterException : Exception
     /// <summary>The node, pooler, file or option concerned; null when it is the cluster as a whole.</summary>
     public string? Target { get; init; }
 
-    /// <summary>What to do in this case; null when the usual advice for its reason holds.</summary>
-    public string? Remedy { get; init; }
+    /// <summary>
+    /// What to do in this case; null when the usual advice for its reason holds. An error that wraps one with the same reason has that
+    /// error's remedy, unless it is given its own.
+    /// </summary>
+    public string? Remedy
+    {
+        get => field ?? (InnerException is PgClusterException cause && cause.Reason == Reason ? cause.Remedy : null);
+        init;
+    }
 
     /// <summary>The report of the operation that failed; null when none had started.</summary>
     public OperationReport? Report { get; init; }
@@ -29,5 +36,5 @@ public sealed class PgClusterException : Exception
     internal bool IsUndoSafe { get; init; }
 
     /// <summary>The same error with <see cref="IsUndoSafe"/>.</summary>
-    internal PgClusterException AsUndoSafe() => new(Reason, Message, this) { Target = Target, Remedy = Remedy, IsUndoSafe = true };
+    internal PgClusterException AsUndoSafe() => new(Reason, Message, this) { Target = Target, IsUndoSafe = true };
 }

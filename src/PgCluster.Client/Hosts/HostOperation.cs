@@ -78,7 +78,10 @@ internal abstract class HostOperation(ClusterFolder folder, IReadOnlyList<string
     /// <summary>The error of an operation that ran as a step of this one; null when it succeeded.</summary>
     protected static PgClusterException? ErrorOf(OperationReport report) => report.Outcome == OperationOutcome.Succeeded
         ? null
-        : new PgClusterException(report.ErrorReason ?? Reason.RolledBack, report.Error ?? $"{report.Kind} ended as {report.Outcome}");
+        : new PgClusterException(report.ErrorReason ?? Reason.RolledBack, report.Error ?? $"{report.Kind} ended as {report.Outcome}")
+            {
+                Remedy = report.Remedy,
+            };
 
     protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
     {

@@ -145,7 +145,11 @@ internal sealed class NodeSuspensionOperation(ClusterScope cluster, NodeSuspensi
 
         return report.Outcome == OperationOutcome.Succeeded
             ? string.Create(CultureInfo.InvariantCulture, $"{report.NewPrimary} is the primary, clients were paused for {report.PausedSeconds ?? 0:0.000} s; operation {report.Id}")
-            : throw new PgClusterException(report.ErrorReason ?? Reason.RolledBack, $"the failover ended {report.Outcome}: {report.Error}; operation {report.Id}") { Target = request.Node };
+            : throw new PgClusterException(report.ErrorReason ?? Reason.RolledBack, $"the failover ended {report.Outcome}: {report.Error}; operation {report.Id}")
+            {
+                Target = request.Node,
+                Remedy = report.Remedy,
+            };
     }
 
     /// <summary>Until the leader's role loop has given its role to another node, or found that there is none.</summary>

@@ -24,6 +24,14 @@ public sealed class HandedStateTests
     }
 
     [Fact]
+    public void Fields_of_a_newer_version_are_ignored()
+    {
+        var json = """{"pauses":{},"jobs":[{"kind":"Restore"}],"node":{"stoppedByAgent":true,"site":"b"}}"""u8.ToArray();
+
+        Assert.True(HandedState.Read(new StateSnapshot(1, json), "9.0").Node!.StoppedByAgent);
+    }
+
+    [Fact]
     public void One_of_a_form_that_is_not_known_here_is_refused_with_both_versions()
     {
         var known = HandedState.Empty.ToSnapshot();
