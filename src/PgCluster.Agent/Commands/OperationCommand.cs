@@ -25,7 +25,7 @@ internal sealed class OperationCommand(ParseResult parsed, IOperation operation)
     public Action<OperationReport, WriteGapReport?> ShowJson { get; init; } = (report, _) => Output.Json(report, OutputJson.Indented.OperationReport);
 
     /// <summary>How it ended, in a sentence.</summary>
-    public Func<OperationReport, FormattableString> Summary { get; init; } = report => $"{report.Outcome} in {report.DurationSeconds:0.000} s.";
+    public Func<OperationReport, string> Summary { get; init; } = report => $"{report.Outcome} in {report.DurationSeconds:0.000} s.";
 
     public async Task<int> RunAsync(CancellationToken cancellationToken)
     {
@@ -63,7 +63,7 @@ internal sealed class OperationCommand(ParseResult parsed, IOperation operation)
     private void Show(OperationReport report, WriteGapReport? gap)
     {
         OperationOutput.ShowSteps(report);
-        Console.Out.WriteLine(Summary(report).ToString(CultureInfo.InvariantCulture));
+        Console.Out.WriteLine(Summary(report));
         OperationOutput.ShowError(report);
         if (gap is not null)
         {
