@@ -107,7 +107,7 @@ internal sealed class ElectionBallot(ClusterState state)
         return ElectionRule.Decide(new ElectionSituation([.. config.Nodes.Select(Voter)], LastLeader, state.Synchronous, config.Failover.DataLossLimit)
         {
             Mode = config.Synchronous.Mode,
-            RecordsAreOutdated = RecordsAreOutdated,
+            RecordsAreOutdated = RecordsAreOutdated || config.Nodes.Any(n => answerOf(n).Report?.RecordsAreOutdated == true),
         });
 
         ElectionNode Voter(NodeConfig node)

@@ -1,5 +1,7 @@
+using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Synchronous;
 
 namespace PgCluster.Engine.Leadership;
 
@@ -29,6 +31,14 @@ internal static class PrimaryStartRule
 
         bool Lacks(WalPosition position) =>
             position.IsAheadOf(WalPosition.Of(server)) && (position.Timeline > server.Timeline || !walReaches(position.Lsn));
+    }
+
+    /// <summary>After etcd has gone back, any node may have led since. Returns the objection when one has not told its position.</summary>
+    public static string? Unheard(string self, ClusterConfig config, IReadOnlyList<NodeReport> answers)
+    {
+        var heard = answers.Where(a => a.Postgres.Role != NodeRole.Standby || CommitQuorum.IsStandby(a.Postgres)).Select(a => a.Name);
+        var unheard = string.Join(", ", config.Nodes.Select(n => n.Name).Except([self, .. heard]));
+        return unheard.Length == 0 ? null : $"etcd has gone back in time, and {unheard} may have newer WAL";
     }
 
     /// <summary>True when a primary that runs is behind what it had flushed before. A restore that ends on a new timeline is not.</summary>

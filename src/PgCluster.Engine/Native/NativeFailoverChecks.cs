@@ -3,6 +3,7 @@ using PgCluster.Engine.Archive;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Failover;
 using PgCluster.Engine.Operations;
+using PgCluster.Engine.Synchronous;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Native;
@@ -83,11 +84,16 @@ internal static class NativeFailoverChecks
         // The leader's own agent can stop a server that hangs or is still in recovery. The operation's step "fence" waits for that.
         var fenced = view.Nodes.FirstOrDefault(n => n.Name == view.Leader?.Node && n.Name == old?.Name)?.Postgres
             is { State: NodeState.Unknown or NodeState.Starting, Restoring: false };
-        yield return view.PublishedPrimaryAnswers && !fenced
+
+        // After a promotion that failed, the published node already runs as a standby.
+        var isHarmless = fenced || CommitQuorum.IsStandby(old?.Postgres);
+        yield return view.PublishedPrimaryAnswers && !isHarmless
             ? new("OldPrimaryGone", CheckStatus.Failed, $"the PostgreSQL of {old?.Name} still answers at {view.PublishedPrimary?.Value}",
                 "a second primary must not be made: stop it, or bring its agent back", Reason.OldPrimaryStillRunning)
             : new("OldPrimaryGone", CheckStatus.Passed,
-                old is null ? "no primary was ever published" : fenced ? $"{old.Name} is {old.Node.State}" : $"{old.Name} does not answer");
+                old is null ? "no primary was ever published"
+                : isHarmless ? $"{old.Name} is {(fenced ? old.Node.State : old.Node.Role)}"
+                : $"{old.Name} does not answer");
 
         yield return view.Leader is not { } leader ? new("LeaseEnded", CheckStatus.Passed, "nobody holds the leader's lease")
             : fenced ? new("LeaseEnded", CheckStatus.Warning, $"{leader.Node} holds the leader lease: {old!.Node.Evidence}",

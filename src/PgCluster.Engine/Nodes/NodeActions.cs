@@ -8,7 +8,7 @@ namespace PgCluster.Engine.Nodes;
 /// <param name="stopping">Cancelled when the agent is disposed. An election outlives the main loop until then.</param>
 internal sealed class NodeActions(
     NodeContext node, AutomaticFailover failover, NodeLeader leader, NodeStepDown stepDown, PrimaryRecovery recovery, ServerStart start,
-    NodeRejoin rejoin, LeaderFitness fitness, NodeCommands commands, CancellationToken stopping)
+    NodeRejoin rejoin, NodeElection election, LeaderFitness fitness, NodeCommands commands, CancellationToken stopping)
 {
     private readonly NodeSlots _slots = new(node);
     private readonly NodeAdvice _advice = new(node);
@@ -118,6 +118,9 @@ internal sealed class NodeActions(
                 break;
             case NodeAction.None when situation.AwaitsLastLeader:
                 node.LogOnce(NodeLog.AwaitsLastLeader, situation.LastLeader!.Node);
+                break;
+            case NodeAction.None when situation.IsLeftWithoutLeader:
+                await election.ReportIfNoStandbyAsync(state, cancellationToken);
                 break;
         }
     }

@@ -377,7 +377,9 @@ internal sealed class NodeCommands : AgentCommands, INodeAgent
     private async Task<PostgresStatus> FinishStopAsync(CancellationToken cancellationToken)
     {
         var status = await _node.Server.ProbeAsync(cancellationToken);
-        if (status.PostmasterPid != 0 && status.PostmasterPid == _node.Intent.EndsOnCommand)
+
+        // No round stops a deposed server that another program has started while an operation has it.
+        if (status.PostmasterPid != 0 && (status.Deposed || status.PostmasterPid == _node.Intent.EndsOnCommand))
         {
             await FastShutdown.OrImmediateAsync(_node, new LeaderTiming(_node.Config.Leader.Ttl).StopBudget);
         }

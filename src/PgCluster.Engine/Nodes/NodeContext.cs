@@ -139,6 +139,7 @@ internal sealed class NodeContext : AgentContext
     {
         FoundRunning = FoundRunning == true,
         MembersRevision = _membership.Revision,
+        RecordsAreOutdated = Records.IsOutdated ? true : null,
         CannotLead = Guard.Obstacle ?? _writes.Fault,
         Job = Jobs.Current?.Info,
     };

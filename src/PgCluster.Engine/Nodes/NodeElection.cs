@@ -3,6 +3,7 @@ using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Operations;
 using PgCluster.Engine.State;
 using PgCluster.Engine.Store;
+using PgCluster.Engine.Synchronous;
 using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Nodes;
@@ -117,6 +118,18 @@ internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
 
         node.Status = status;
         return node.Describe(status);
+    }
+
+    /// <summary>Only standbys hold elections. Where none runs, a node that has none says that no node can take over.</summary>
+    public async Task ReportIfNoStandbyAsync(ClusterState state, CancellationToken cancellationToken)
+    {
+        var began = node.History.Now;
+        if (state.LastLeader is { } lost && _reportedAbout != lost.Term
+            && await node.Store.GetReportsAsync(cancellationToken) is var reports && !reports.Any(r => CommitQuorum.IsStandby(r.Postgres)))
+        {
+            var verdict = new ElectionBallot(state).Rehearse(node.Config, reports, node.IsHealthy);
+            await ReportNoWinnerAsync(lost, verdict, began, cancellationToken);
+        }
     }
 
     private PgClusterException Refusal(string why) => new(Reason.PlanStale, why) { Target = node.Self.Name };

@@ -7,6 +7,7 @@ namespace PgCluster.Engine.Nodes;
 /// <summary>Brings a node's server back as a standby of the leader.</summary>
 internal sealed class NodeRejoin(NodeContext node)
 {
+    private const int MostFollowsInVain = 3;
     private static readonly TimeSpan BetweenCopies = TimeSpan.FromHours(1);
 
     private readonly RejoinPause _pause = new(node.Time);
@@ -16,6 +17,9 @@ internal sealed class NodeRejoin(NodeContext node)
 
     // The latest term in which this server streamed from the leader.
     private string? _streamedIn;
+
+    // How often the standby was pointed to the leader, with nothing known against it, since it last streamed.
+    private int _followsInVain;
 
     // False while a base backup, also one of a previous agent, may have left a directory beside the data directory.
     private bool _isCleanedUp;
@@ -28,7 +32,7 @@ internal sealed class NodeRejoin(NodeContext node)
         if (streams)
         {
             // A timeline that the server begins later in this term was never the cluster's.
-            _streamedIn = situation.Leader!.Term;
+            (_streamedIn, _followsInVain) = (situation.Leader!.Term, 0);
 
             // A cancelled job may have started it.
             node.Intend(i => i.Started());
@@ -64,10 +68,16 @@ internal sealed class NodeRejoin(NodeContext node)
         node.StrandedSince = 0;
         if (plan.Method == RejoinMethod.Impossible)
         {
-            NodeLog.NeedsRepair(node.Logger, leader.Name, plan.Why);
-            node.LastFailure = $"it cannot replicate from {leader.Name}: {plan.Why}";
-            Record(plan, new RejoinOutcome(plan.Method, null), situation.Leader!, began);
+            AskForRepair(plan, situation.Leader, began);
             return;
+        }
+
+        // Positions do not show everything: the leader may have written other WAL at the same ones, after its disk lost some.
+        if (plan.Method == RejoinMethod.Follow && situation.Server.State == NodeState.NotStreaming && ++_followsInVain == MostFollowsInVain)
+        {
+            const string Why = "it does not stream although its WAL is not ahead of the leader's. Its server log has the cause; "
+                + "if that is an invalid WAL record, use Repair-PgClusterNode -Method Clone";
+            AskForRepair(new(RejoinMethod.Impossible, Why), situation.Leader, began);
         }
 
         // It serves reads as it is: where it cannot be copied (a full disk) it is not stopped for that again and again.
@@ -163,11 +173,11 @@ internal sealed class NodeRejoin(NodeContext node)
     {
         NodeLog.Rejoining(node.Logger, leader.Name, plan.Method, plan.Why);
         _isCleanedUp = false;
-        node.Intend(i => i.TakeCharge());
+
+        // If this fails, a later round continues it. A new base backup that has not started looks like a server that an operator stopped.
+        node.Intend(i => plan.Method == RejoinMethod.Follow ? i.TakeCharge() : i.Stop());
         if (plan.Method != RejoinMethod.Follow && hasData)
         {
-            // Whatever becomes of this: a later look may go on with it.
-            node.Intend(i => i.Stop());
             await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
         }
 
@@ -209,6 +219,13 @@ internal sealed class NodeRejoin(NodeContext node)
 
         var cloned = await node.Server.StandbySource.CloneAsync(leader, plan.KeepCopy, null, cancellationToken, job.Report);
         return new RejoinOutcome(RejoinMethod.Clone, cloned.KeptDirectory);
+    }
+
+    private void AskForRepair(RejoinPlan plan, LeaderRecord leader, (DateTimeOffset At, long Clock) began)
+    {
+        NodeLog.NeedsRepair(node.Logger, leader.Node, plan.Why);
+        node.LastFailure = $"it cannot replicate from {leader.Node}: {plan.Why}";
+        Record(plan, new RejoinOutcome(plan.Method, null), leader, began);
     }
 
     private void Record(RejoinPlan plan, RejoinOutcome outcome, LeaderRecord leader, (DateTimeOffset At, long Clock) began)

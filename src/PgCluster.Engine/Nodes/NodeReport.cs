@@ -24,6 +24,9 @@ internal sealed record NodeReport(string Name, PostgresStatus Postgres, string A
     /// <summary>Why this node must not lead as it is: there is no guard and none can be started. Null when it may, as far as its agent knows.</summary>
     public string? CannotLead { get; init; }
 
+    /// <summary>True while the agent knows that etcd has gone back in time; otherwise null. An agent that started later cannot know.</summary>
+    public bool? RecordsAreOutdated { get; init; }
+
     /// <summary>The job that runs on the node; null when there is none, and from an older agent.</summary>
     public NodeJob? Job { get; init; }
 

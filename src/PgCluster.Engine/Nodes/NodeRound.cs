@@ -100,7 +100,9 @@ internal sealed class NodeRound(
         }
 
         // No operator stopped it while this agent ran: it may also come back later, when there is a primary to follow.
-        if (starting && job is null && node.FoundRunning == false && status.State is NodeState.Stopped or NodeState.Crashed)
+        // The same holds for a shutdown that the previous agent has begun.
+        var isDown = node.FoundRunning == false && status.State is NodeState.Stopped or NodeState.Crashed;
+        if (starting && job is null && (isDown || status.ShuttingDown))
         {
             node.Intend(i => i.Stop());
         }

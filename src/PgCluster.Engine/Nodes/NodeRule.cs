@@ -164,6 +164,10 @@ internal sealed record NodeSituation(string Self, PostgresStatus Server)
     /// <summary>True when nobody leads, and this node may not take over because the last leader may still run.</summary>
     public bool AwaitsLastLeader => Leader is null && LastLeader?.MayBeReplacedBy(Self) == false;
 
+    /// <summary>True when an automatic failover is overdue, and this node has neither a standby nor the last leader's data.</summary>
+    public bool IsLeftWithoutLeader => this is { Leader: null, OthersHadTheirChance: true, Mode: FailoverMode.Automatic, Suspended: false }
+        && !Locked && (Server.Data == DataDirectoryState.Empty || (Server.Role == NodeRole.Primary && AnotherOutranks));
+
     /// <summary>True while an operation is under way: it decides who streams from whom.</summary>
     public bool OperationRuns => Locked && Decision is { State: DecisionState.Running };
 

@@ -55,7 +55,7 @@ internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
         _situation = new SituationTracker(_node, fitness, _failsafe, _failover);
         _leaderWatch = new LeaderWatch(_node, election);
         Commands = new NodeCommands(_node, leader, start, election, promotion, _failsafe, rejoin, _roles, _stopping.Token);
-        var actions = new NodeActions(_node, _failover, leader, stepDown, recovery, start, rejoin, fitness, Commands, _stopping.Token);
+        var actions = new NodeActions(_node, _failover, leader, stepDown, recovery, start, rejoin, election, fitness, Commands, _stopping.Token);
         _round = new NodeRound(_node, _situation, actions, _failover, _leaderWatch, start);
     }
 

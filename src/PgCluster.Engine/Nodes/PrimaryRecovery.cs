@@ -24,8 +24,7 @@ internal sealed class PrimaryRecovery(NodeContext node, NodeLeader leader, NodeS
     /// <summary>No node leads, and the stopped server was the last primary: takes the leadership and starts the server.</summary>
     public async Task LeadAgainAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
-        var isOutdated = node.Records.IsOutdated;
-        if (await leader.LeadAsync(situation.Server, cancellationToken) && !await FindLostWalAsync(situation, isOutdated, cancellationToken))
+        if (await leader.LeadAsync(situation.Server, cancellationToken) && !await FindLostWalAsync(situation, cancellationToken))
         {
             start.AsPrimary(null, cancellationToken);
         }
@@ -34,7 +33,7 @@ internal sealed class PrimaryRecovery(NodeContext node, NodeLeader leader, NodeS
     /// <summary>This node leads: starts its server again.</summary>
     public async Task RestartInPlaceAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
-        if (await FindLostWalAsync(situation, node.Records.IsOutdated, cancellationToken))
+        if (await FindLostWalAsync(situation, cancellationToken))
         {
             return;
         }
@@ -49,11 +48,11 @@ internal sealed class PrimaryRecovery(NodeContext node, NodeLeader leader, NodeS
     }
 
     /// <summary>True, and the leadership is released, when the stopped server lacks WAL. The lease keeps elections off meanwhile.</summary>
-    /// <param name="storeWentBack">True when the reports in the store may be as old as the records.</param>
-    private async Task<bool> FindLostWalAsync(NodeSituation situation, bool storeWentBack, CancellationToken cancellationToken)
+    private async Task<bool> FindLostWalAsync(NodeSituation situation, CancellationToken cancellationToken)
     {
-        // An agent that has not seen the server run cannot know what has happened to its disk.
-        var objection = leader.LastServing is null || storeWentBack
+        // An agent that has not seen the server run cannot know what has happened to its disk. After etcd has gone back, the
+        // reports there may be as old as the records.
+        var objection = leader.LastServing is null || node.Records.IsOutdated
             ? await check.CompareWithPeersAsync(situation.Server, situation.LastLeader, cancellationToken)
             : await check.CompareWithStoreAsync(situation.Server, situation.LastLeader, cancellationToken);
         if (objection is not null)

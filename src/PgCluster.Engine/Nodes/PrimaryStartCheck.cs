@@ -36,7 +36,9 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
             return report;
         }));
         cancellationToken.ThrowIfCancellationRequested();
-        return Compare(server, last, reports.OfType<NodeReport>());
+        NodeReport[] answers = [.. reports.OfType<NodeReport>()];
+        var isOutdated = node.Records.IsOutdated || answers.Any(r => r.RecordsAreOutdated == true);
+        return Compare(server, last, answers, isOutdated ? PrimaryStartRule.Unheard(node.Self.Name, node.Config, answers) : null);
     }
 
     /// <summary>The node's report once it states all of its WAL, else its latest one when the token ends; null when it never answered.</summary>
@@ -66,9 +68,10 @@ internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directo
         return report;
     }
 
-    private string? Compare(PostgresStatus server, LastLeader? last, IEnumerable<NodeReport> others)
+    private string? Compare(PostgresStatus server, LastLeader? last, IEnumerable<NodeReport> others, string? doubt = null)
     {
-        if (PrimaryStartRule.Objection(node.Self.Name, server, last, others, lsn => directory.WalReaches(server.Timeline, lsn)) is not { } objection)
+        var lack = PrimaryStartRule.Objection(node.Self.Name, server, last, others, lsn => directory.WalReaches(server.Timeline, lsn));
+        if ((lack ?? doubt) is not { } objection)
         {
             return _logged = null;
         }

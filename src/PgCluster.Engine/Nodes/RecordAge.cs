@@ -10,15 +10,18 @@ internal sealed class RecordAge(IClusterStore store)
     private int _generation = store.Generation;
     private long? _outdatedRevision;
 
-    /// <summary>True from when the store has gone back until a leader has written its record again.</summary>
+    /// <summary>True from when the store has gone back until a leader has served clients and written its record again.</summary>
     public bool IsOutdated => _outdatedRevision is not null || store.Generation != _generation;
 
     /// <summary>Takes what a round has read. True in the first round after the store has gone back.</summary>
     public bool Follow(ClusterState state, int generation)
     {
-        var revision = state[StoreKeys.LastLeader]?.ModRevision ?? 0;
+        var record = state[StoreKeys.LastLeader];
         var wentBack = generation != _generation;
-        (_outdatedRevision, _generation) = (wentBack || revision == _outdatedRevision ? revision : null, generation);
+
+        // Taking or releasing the lease rewrites the record too, but with what the outdated one said.
+        var isRenewed = record?.ModRevision > _outdatedRevision && record.ModRevision > state[StoreKeys.Leader]?.ModRevision;
+        (_outdatedRevision, _generation) = (wentBack ? record?.ModRevision ?? 0 : isRenewed ? null : _outdatedRevision, generation);
         return wentBack;
     }
 }

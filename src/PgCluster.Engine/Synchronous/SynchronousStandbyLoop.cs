@@ -104,16 +104,18 @@ internal sealed partial class SynchronousStandbyLoop(
     }
 
     /// <summary>
-    /// In mode manual, the list for a standby that has none although commits waited for standbys until now: some tools write the list
-    /// on the primary only. Null when the standby has a list, or too few standbys are there.
+    /// In mode manual, the list for a standby whose own is of no use. Some tools write the list on the primary only, and a base backup
+    /// brings the primary's, which may name too few nodes beside this one. Null when the standby keeps its list.
     /// </summary>
     internal static SynchronousList? Inherited(
         SynchronousList present, ClusterConfig config, NodeConfig self, Func<string, bool> isThere, SynchronousPolicyRecord? recorded)
     {
         string[] others = [.. config.Nodes.Where(n => n.Name != self.Name && !n.NoFailover).Select(n => n.Name)];
-        return config.Synchronous.Mode == SynchronousMode.Manual && present.Count == 0 && recorded is { Count: > 0 and var count }
-            && others.Count(isThere) >= count
-            ? new SynchronousList(SynchronousMethod.Any, count, others)
+        var isTooShort = present.Of(self.Name, 0).Members([.. config.Nodes.Select(n => n.Name)]).Count < present.Count;
+        return config.Synchronous.Mode != SynchronousMode.Manual ? null
+            : isTooShort && others.Length >= present.Count ? new(SynchronousMethod.Any, present.Count, others)
+            : present.Count == 0 && recorded is { Count: > 0 and var count } && others.Count(isThere) >= count
+                ? new(SynchronousMethod.Any, count, others)
             : null;
     }
 
@@ -129,13 +131,16 @@ internal sealed partial class SynchronousStandbyLoop(
         var others = With(n => n.Name != lastLeader && isThere(n.Name));
         return others.Count >= config.Synchronous.Standbys ? others : With(n => isThere(n.Name));
 
+        // Where commits must wait for a node that has not voted, any is more likely to answer than the lost leader.
+        bool IsLost(NodeConfig node) => node.Name == lastLeader && !isThere(node.Name);
+
         SynchronousList With(Func<NodeConfig, bool> isWell) => SynchronousPolicyRule.Choose(
             config.Synchronous, self.FailureDomain,
             [.. config.Nodes.Where(n => n.Name != self.Name).Select(n => new SynchronousStandby(
-                n.Name, n.FailureDomain, n.Weight, !n.NoFailover, isWell(n) ? TimeSpan.MaxValue : null, isWell(n) ? null : TimeSpan.MaxValue, TimeSpan.Zero)
+                n.Name, n.FailureDomain, IsLost(n) ? int.MinValue : n.Weight, !n.NoFailover, isWell(n) ? TimeSpan.MaxValue : null, isWell(n) ? null : TimeSpan.MaxValue, TimeSpan.Zero)
             {
                 IsSuspended = isSuspended(n.Name),
-                IsVoter = isVoter(n.Name),
+                IsVoter = isVoter(n.Name) && !IsLost(n),
             })],
             SynchronousList.None, config.Roles.Voters - 1);
     }

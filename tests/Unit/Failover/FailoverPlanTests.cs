@@ -223,6 +223,16 @@ public sealed class FailoverPlanTests
     }
 
     [Fact]
+    public void An_old_primary_that_answers_as_a_standby_does_not_prevent_a_forced_failover()
+    {
+        var view = PrimaryGone();
+        var standby = new PostgresStatus { Role = NodeRole.Standby, State = NodeState.NotStreaming };
+        view = view with { Nodes = [.. view.Nodes.Select(n => n.Name == "pg01" ? n with { Postgres = standby } : n)] };
+
+        Assert.Null(Assess(view with { PublishedPrimaryAnswers = true }, new() { Force = true, AllowDataLoss = true }).Refusal);
+    }
+
+    [Fact]
     public void A_node_that_takes_no_part_may_be_missing_by_force()
     {
         Assert.Null(Assess(Silent(Sound(), "pg03"), new FailoverRequest { Force = true }).Refusal);

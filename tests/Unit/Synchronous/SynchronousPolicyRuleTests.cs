@@ -193,7 +193,8 @@ public sealed class SynchronousPolicyRuleTests
     [InlineData("availability", 2, "pg01", "pg01 pg03", "ANY 2 (pg01, pg03)")]
     [InlineData("availability", 1, "pg01", "pg01", "ANY 1 (pg01)")]
     [InlineData("availability", 1, "pg01", "", "")]
-    [InlineData("protection", 1, "pg01", "", "ANY 1 (pg01)")]
+    [InlineData("protection", 1, "pg01", "", "ANY 1 (pg03)")]
+    [InlineData("protection", 1, "pg03", "", "ANY 1 (pg01)", "", "pg01")]
     [InlineData("performance", 1, "pg01", "pg01 pg03", "")]
     [InlineData("manual", 1, "pg01", "pg01 pg03", "FIRST 1 (pg01, pg03)")]
     // Voters; one that is none goes before the last leader only where the others are too few.
@@ -212,6 +213,27 @@ public sealed class SynchronousPolicyRuleTests
 
         Assert.Equal(own, Plain(SynchronousStandbyLoop.First(
             SynchronousList.Parse("FIRST 1 (pg01, pg03)"), config, config.Nodes[1], n => there.Split(' ').Contains(n), n => n == suspended, n => n != spare, last)));
+    }
+
+    [Theory]
+    [InlineData("FIRST 1 (PG02)", "ANY 1 (pg01, pg03)")]
+    [InlineData("ANY 2 (pg02, pg03)", "ANY 2 (pg01, pg03)")]
+    [InlineData("", "ANY 1 (pg01, pg03)")]
+    [InlineData("ANY 1 (pg02, pg03)", null)]
+    [InlineData("ANY 2 (*)", null)]
+    [InlineData("FIRST 1 (barman)", null)]
+    public void In_mode_manual_a_new_leader_replaces_a_list_that_is_missing_or_cannot_be_met(string present, string? own)
+    {
+        string[] names = ["pg01", "pg02", "pg03"];
+        var config = new ClusterConfig
+        {
+            Name = "c",
+            Nodes = [.. names.Select(n => new NodeConfig { Name = n, Host = "h", Agent = new("h", 1), Http = new("h", 2) })],
+        };
+
+        var list = SynchronousStandbyLoop.Inherited(SynchronousList.Parse(present), config, config.Nodes[1], _ => true, new("pg01", 1, 1, ["pg02"]));
+
+        Assert.Equal(own, list is null ? null : Plain(list));
     }
 
     [Theory]
