@@ -55,6 +55,7 @@ static class TestAreas
         ["src/PgCluster.Playground/Pacemaker/"] = ["Playground", "Pacemaker"],
         ["src/PgCluster.Switchover/"] = ["Switchover"],
         ["src/PgCluster.Switchover/Nodes/"] = ["Switchover"],
+        ["tests/Simulation/"] = ["Simulation"],
     };
 
     // Subject of each Pester file, and whether the quick run has it.
@@ -88,7 +89,7 @@ static class TestAreas
     };
 
     /// <summary>The folders of tests/Integration that start no agent, and so need not wait for its compiler.</summary>
-    public static IReadOnlyList<string> WithoutAgent { get; } = ["Etcd", "Grpc", "Handoff", "Postgres"];
+    public static IReadOnlyList<string> WithoutAgent { get; } = ["Etcd", "Grpc", "Handoff", "Postgres", "Simulation"];
 
     /// <summary>The same of a Pester file.</summary>
     public static bool IsWithoutAgent(string file) => Path.GetFileName(file).Split('.')[0] is "AsyncCmdlet" or "Conventions" or "Help";

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using PgCluster.Tests.Simulation.Contracts;
 
 namespace PgCluster.Tests.Simulation;
 
@@ -9,6 +10,7 @@ internal static class Program
         Usage:
           run FIRST COUNT [FAILURES]   runs COUNT seeds from FIRST on, and stops after FAILURES have failed (default 1)
           trace SEED                   runs one seed and prints its trace
+          contract NAME                runs a contract against the simulated servers
         """;
 
     private static int Main(string[] args)
@@ -22,6 +24,8 @@ internal static class Program
                 return Run(first, count, failures);
             case ("trace", [>= 0 and var seed]):
                 return PrintTrace(seed) ? 0 : 1;
+            case ("contract", [_]):
+                return RunContract(args[1]);
             default:
                 Console.Error.WriteLine(Usage);
                 return 2;
@@ -50,6 +54,22 @@ internal static class Program
             $"{seed - first} seeds, {failures} failed, {needOperator} left to an operator; {commits} commits; "
             + $"{simulated.TotalHours:0.0} simulated hours in {clock.Elapsed.TotalSeconds:0.0} s ({cpu.TotalSeconds:0.0} s of processor time)");
         return failures == 0 ? 0 : 1;
+    }
+
+    private static int RunContract(string name)
+    {
+        for (var seed = 1; seed <= 20; seed++)
+        {
+            var world = new World(seed, traces: true);
+            world.Scheduler.Run(() => SimulatedLab.RunAsync(world, name));
+            if (world.Scheduler.Failure is { } failure)
+            {
+                Console.WriteLine(string.Join('\n', [.. world.Trace!.Lines, failure]));
+                return 1;
+            }
+        }
+
+        return 0;
     }
 
     private static bool PrintTrace(long seed)

@@ -21,12 +21,14 @@ internal sealed class Scenario
     private readonly Snapshots _snapshots;
     private readonly List<Fault> _faults;
     private bool _hasDestroyedState;
+    private bool _isDrill;
 
     public Scenario(World world)
     {
         (_world, _cluster) = (world, new(world, ClusterSetup.Choose(world.Dice)));
         _snapshots = new(_cluster);
         _faults = [.. Catalogue.Where(f => f.Applies(_cluster.Setup))];
+        _cluster.Ledger.PrimaryOpened += OnPrimaryOpened;
     }
 
     public static IReadOnlyList<Fault> Catalogue { get; } =
@@ -57,7 +59,8 @@ internal sealed class Scenario
         _world.Outside.Serve(_snapshots.RunAsync);
         for (var episodes = Dice.Pick(1, 1, 2); episodes > 0 && !NeedsOperator; episodes--)
         {
-            await (Dice.Chance(0.25) ? DrillAsync() : StormAsync());
+            _isDrill = Dice.Chance(0.25);
+            await (_isDrill ? DrillAsync() : StormAsync());
             await RecoverAsync();
         }
     }
@@ -75,7 +78,7 @@ internal sealed class Scenario
             if (kinds.Count > 0)
             {
                 var length = Dice.Chance(0.3) ? Dice.Spread(Ms(100), Seconds(8)) : Dice.Between(Seconds(8), Seconds(30));
-                running.Add(CauseAsync(Dice.Pick(kinds), victim, isAlone: false, async () => await _world.Outside.After(length)));
+                running.Add(CauseAsync(Dice.Pick(kinds), victim, async () => await _world.Outside.After(length)));
             }
         }
 
@@ -111,16 +114,21 @@ internal sealed class Scenario
     {
         await _world.Outside.After(Dice.Between(Seconds(10), Seconds(12)));
         var fault = Dice.Pick([.. _faults.Where(f => !(f.DestroysState && _hasDestroyedState))]);
-        var victim = Dice.Chance(0.75) ? _cluster.Primary : null;
+        var victim = Dice.Chance(0.75) ? _cluster.Primary! : Dice.Pick(_cluster.Nodes);
+
+        // With an operator's own FIRST list, PostgreSQL waits for a lost standby until wal_sender_timeout.
+        var bound = victim != _cluster.Primary && _cluster.Setup.ManualList.StartsWith("FIRST", StringComparison.Ordinal)
+            ? fault.Outage + (victim.Server.ReplicationTimeout * 1.5)
+            : fault.Outage;
         var lengthOfFault = Dice.Between(Seconds(3), Seconds(40));
-        await CauseAsync(fault, victim, isAlone: true, async () =>
+        await CauseAsync(fault, victim, async () =>
         {
             var began = _world.Now;
             await _world.Outside.After(Ms(100));
             var since = _world.Now;
-            if (fault.Outage is { } bound && CanSpareNode && !await _world.UntilAsync(() => IsServed(since), bound))
+            if (bound is not null && CanSpareNode && !await _world.UntilAsync(() => IsServed(since), bound.Value))
             {
-                _world.Fail($"downtime: no commit within {bound.TotalSeconds} s of {fault.Name}, the only fault");
+                _world.Fail($"downtime: no commit within {bound.Value.TotalSeconds} s of {fault.Name}, the only fault");
             }
 
             await _world.UntilAsync(() => _world.Now > began + lengthOfFault, lengthOfFault);
@@ -130,14 +138,29 @@ internal sealed class Scenario
         bool IsServed(TimeSpan since) => _cluster.Poolers.Any(p => p.LastServed >= since);
     }
 
-    private async Task CauseAsync(Fault fault, Node? victim, bool isAlone, Func<Task> hold)
+    private async Task CauseAsync(Fault fault, Node? victim, Func<Task> hold)
     {
         victim ??= Dice.Pick(_cluster.Nodes);
         _hasDestroyedState |= fault.DestroysState;
         Occurred.Add(fault.Name);
-        _world.Trace?.Write("FAULT", $"{fault.Name} begins ({victim.Name}{(isAlone ? ", alone" : "")})");
-        await fault.RunAsync(new(_cluster, victim, _snapshots, isAlone, hold));
+        _world.Trace?.Write("FAULT", $"{fault.Name} begins ({victim.Name}{(_isDrill ? ", alone" : "")})");
+        await fault.RunAsync(new(_cluster, victim, _snapshots, _isDrill, hold));
         _world.Trace?.Write("FAULT", $"{fault.Name} has ended ({victim.Name})");
+    }
+
+    /// <summary>A standby that has no list of its own inherits one, but only while enough standbys are there to wait for.</summary>
+    private void OnPrimaryOpened(Server primary)
+    {
+        if (_cluster.Setup.ListOnPrimaryOnly && primary.Postmaster!.Configuration.SynchronousStandbyNames == "")
+        {
+            if (_cluster.Ledger.IsStrict && _isDrill && CanSpareNode && !_hasDestroyedState && Occurred[^1] != "power-cut"
+                && !_cluster.Config.Nodes.Any(n => n.NoFailover))
+            {
+                _world.Fail($"commits of {primary.Name} wait for no standby, although those of the old primary did");
+            }
+
+            _cluster.Ledger.IsStrict = false;
+        }
     }
 
     /// <summary>The liveness property.</summary>
@@ -172,7 +195,7 @@ internal sealed class Scenario
         if (_cluster is { Config.Failover.Mode: FailoverMode.Manual, Primary: null, LastLeader.Node: var last }
             && _cluster[last].Server.Disk.Files is null or { Signal: Signal.Standby })
         {
-            var request = new FailoverRequest { Force = true, AllowDataLoss = !_cluster.Setup.IsSynchronous };
+            var request = new FailoverRequest { Force = true, AllowDataLoss = !_cluster.Ledger.IsStrict };
             await _cluster.Operator.RunAsync(scope => FailoverOperation.For(scope, request));
         }
     }

@@ -11,10 +11,15 @@ internal sealed class CommitLedger(World world, IEnumerable<Server> servers, boo
     private WalRecord? _forgiven;
     private (Server Server, WalRecord Wal)? _opened;
 
+    public event Action<Server>? PrimaryOpened;
+
     /// <summary>False while the configuration lets an automatic failover lose commits.</summary>
     public bool IsStrict { get; set; } = isSynchronous;
 
     public int Commits { get; private set; }
+
+    /// <summary>How often commits were lost, whether or not the configuration allows that.</summary>
+    public int Losses { get; private set; }
 
     public void Opened(Server primary)
     {
@@ -25,6 +30,8 @@ internal sealed class CommitLedger(World world, IEnumerable<Server> servers, boo
             Lost(latest, $"{primary.Name} accepts writes at {primary.Files.Wal}", IsStrict);
             _latest = latest.SharedWith(primary.Files.Wal);
         }
+
+        PrimaryOpened?.Invoke(primary);
     }
 
     public void Acknowledged(Server primary, WalRecord commit)
@@ -67,6 +74,7 @@ internal sealed class CommitLedger(World world, IEnumerable<Server> servers, boo
 
     private void Lost(WalRecord commit, string how, bool isViolation)
     {
+        Losses++;
         if (isViolation)
         {
             world.Fail($"lost commit: the commit at {commit} was acknowledged, and {how}");

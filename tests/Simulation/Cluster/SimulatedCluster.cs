@@ -26,14 +26,7 @@ internal sealed class SimulatedCluster
                 RetryInterval = retry,
                 ReplicationTimeout = timeout,
             };
-            var upstream = node == Config.Nodes[0] ? null : Config.Nodes[0].Host;
-            server.Disk.Files = new()
-            {
-                Wal = wal,
-                Checkpoint = wal,
-                Signal = upstream is null ? Signal.None : Signal.Standby,
-                Configuration = new(setup.ListOf(node), upstream),
-            };
+            server.Disk.Files = DataFiles.Of(wal, new(setup.ListOf(node), node == Config.Nodes[0] ? null : Config.Nodes[0].Host));
             var pooler = Config.Poolers.FirstOrDefault(p => p.Node == node.Name);
             _nodes[node.Name] = new(this, server, pooler is null ? null : new(server, Config, pooler, Etcd));
         }

@@ -30,13 +30,12 @@ internal static class OperatorActions
     {
         var errors = scene.Cluster.Poolers.Sum(p => p.Errors);
         var target = scene.Victim == scene.Cluster.Primary ? null : scene.Victim.Name;
-        var isStrict = scene.Cluster.Ledger.IsStrict;
-        scene.Cluster.Ledger.IsStrict |= scene.IsAlone;
+        var losses = scene.Cluster.Ledger.Losses;
         var outcome = await RunFailoverAsync(scene, new() { Target = target });
-        scene.Cluster.Ledger.IsStrict = isStrict;
-        if (scene.IsAlone && (outcome is not (null or OperationOutcome.Succeeded) || scene.Cluster.Poolers.Sum(p => p.Errors) > errors))
+        (errors, losses) = (scene.Cluster.Poolers.Sum(p => p.Errors) - errors, scene.Cluster.Ledger.Losses - losses);
+        if (scene.IsAlone && (outcome is not (null or OperationOutcome.Succeeded) || errors + losses > 0))
         {
-            scene.World.Fail($"a planned failover without faults has ended as {outcome}, or a client has had an error");
+            scene.World.Fail($"a planned failover without faults has ended as {outcome}, with {errors} client errors and {losses} losses");
         }
     }
 
@@ -68,7 +67,8 @@ internal static class OperatorActions
     /// <summary>Only with a signal file: nothing can keep another program from starting a primary whose host lost power.</summary>
     private static Task StartByHandAsync(Scene scene)
     {
-        if (scene.Victim is { Host.IsOn: true, Server: { Postmaster: null, Disk.Files: { Signal: not Signal.None, IsHalfRewound: false } } server })
+        if (scene.Victim is { Host.IsOn: true, Server: { Postmaster: null, HasConfigurationError: false } server }
+            && server.Disk.Files is { Signal: not Signal.None, IsHalfRewound: false })
         {
             server.Spawn();
         }

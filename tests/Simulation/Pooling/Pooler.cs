@@ -77,11 +77,24 @@ internal sealed class Pooler(SimulatedProcess process, Func<string, Server> find
                     Answer(false);
                 }
             });
-            process.Post(TcpTimeout, () => End(transaction, false));
+            Supervise(transaction, server.Host, server.Host.IsOn ? server.Host.Boots : -1, process.World.Now + TcpTimeout);
 
             void Answer(bool isCommitted) => network.Send(server.Host, process, () => End(transaction, isCommitted));
         }
     }
+
+    /// <summary>A host that has booted since resets the connection at the next retransmission.</summary>
+    private void Supervise(Transaction transaction, Host host, int boot, TimeSpan deadline) => process.Post(Seconds(4), () =>
+    {
+        if (process.World.Now > deadline || (host.Boots != boot && process.World.Network.Connects(process.Host, host)))
+        {
+            End(transaction, false);
+        }
+        else if (_running.Contains(transaction))
+        {
+            Supervise(transaction, host, boot, deadline);
+        }
+    });
 
     private void End(Transaction transaction, bool isCommitted)
     {

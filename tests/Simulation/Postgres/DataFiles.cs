@@ -27,6 +27,15 @@ internal sealed record DataFiles
     public ServerConfiguration Configuration { get; set; } = new();
 
     public ImmutableSortedSet<string> Slots { get; set; } = ImmutableSortedSet.Create<string>(StringComparer.Ordinal);
+
+    /// <summary>A server that was shut down: a standby if it has an upstream.</summary>
+    public static DataFiles Of(WalRecord checkpoint, ServerConfiguration configuration) => new()
+    {
+        Wal = checkpoint,
+        Checkpoint = checkpoint,
+        Signal = configuration.Upstream is null ? Signal.None : Signal.Standby,
+        Configuration = configuration,
+    };
 }
 
 /// <summary>The signal file in a data directory.</summary>

@@ -26,7 +26,7 @@ internal sealed class ReplicationLink(Postmaster sender, Postmaster receiver, Se
     public void ToSender(Action arrive) => sender.Server.World.Network.Send(receiver.Server.Host, sender.Process, arrive);
 
     /// <summary>Calls <paramref name="close"/> at one end when the other has been silent for too long, or resets the connection.</summary>
-    public void Supervise(Postmaster own, Postmaster other, Func<bool> isOpen, Action close)
+    public static void Supervise(Postmaster own, Postmaster other, Func<bool> isOpen, Action close)
     {
         var silentChecks = 0;
         Schedule();

@@ -125,7 +125,7 @@ internal sealed class WalReceiver(Postmaster postmaster)
 
         var link = _link = new(sender, postmaster, postmaster.Configuration);
         var exit = sender.Process.Exited.UnsafeRegister(_ => link.ToReceiver(() => Close(link)), null);
-        link.Supervise(postmaster, sender, () => link == _link, () => Close(link));
+        ReplicationLink.Supervise(postmaster, sender, () => link == _link, () => Close(link));
         link.ToSender(() =>
         {
             exit.Unregister();

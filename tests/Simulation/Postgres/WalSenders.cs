@@ -33,7 +33,7 @@ internal sealed class WalSenders(Postmaster postmaster)
 
         (link.CatchUpTo, link.Flushed) = (Wal.End, Lsn.Zero);
         _links.Add(link);
-        link.Supervise(postmaster, link.Receiver, () => _links.Contains(link), () => Close(link));
+        ReplicationLink.Supervise(postmaster, link.Receiver, () => _links.Contains(link), () => Close(link));
         return true;
     }
 
