@@ -43,6 +43,7 @@ internal sealed record LastLeader(string Node, int Timeline, string Term, Lsn? L
     public static LastLeader Promoted(string node, int timeline, Lsn? lsn, LastLeader? previous) => new(node, timeline, "", lsn)
     {
         ReplacedTimeline = previous is null ? null : Math.Max(previous.Timeline, previous.ReplacedTimeline ?? 0),
+        Replicated = previous?.Replicated <= lsn ? previous.Replicated : null,
     };
 
     /// <summary>The record with which a node begins a term with the server it has. What is on record of that server stays.</summary>

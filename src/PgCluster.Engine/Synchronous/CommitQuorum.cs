@@ -85,14 +85,19 @@ internal sealed class CommitQuorum(
     /// <summary>A promotion has proved where the policy's commits end, or the candidate wrote them and its disk has not gone back.</summary>
     private bool IsSettled(SynchronousPolicyRecord policy, string candidate, WalPosition position) =>
         (policy.EndsAt is { } end && position.Contains(end))
-        || (policy.Primary == candidate && !(last?.Node == candidate && position.Lsn < last.Flushed));
+        || (policy.Primary == candidate && !HasGoneBack(candidate, position));
+
+    /// <summary>True for the last leader when it has less WAL than it had flushed. It may also have lost what it confirmed as a standby.</summary>
+    private bool HasGoneBack(string name, WalPosition position) => last?.Node == name && position.Lsn < last.Flushed;
 
     private (bool Met, string Text) Count(SynchronousPolicyRecord policy, string candidate, WalPosition position)
     {
         var members = policy.Members([.. nodes.Select(n => n.Name)]);
         var needed = VotesNeeded(members.Count, policy.Count);
         var votes = nodes.Count(n => members.Contains(n.Name) && n.Server is { } server
-            && (IsStandby(server) ? !WalPosition.Of(server).IsAheadOf(position) : NeverStreamedUnder(policy, n.Name, server)));
+            && (IsStandby(server)
+                ? !WalPosition.Of(server).IsAheadOf(position) && !HasGoneBack(n.Name, WalPosition.Of(server))
+                : NeverStreamedUnder(policy, n.Name, server)));
         return (votes >= needed, string.Create(
             CultureInfo.InvariantCulture,
             $"a commit of {policy.Primary} was on {policy.Count} of {string.Join(", ", members)}; "
