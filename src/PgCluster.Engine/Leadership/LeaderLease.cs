@@ -33,9 +33,6 @@ internal sealed partial class LeaderLease(
     /// <summary>What a transaction that only the leader may do has as a condition; null when this node does not lead.</summary>
     public StoreCondition? Holding => _hold is { } hold ? new StoreCondition.ModRevisionIs(StoreKeys.Leader, hold.WrittenAt) : null;
 
-    /// <summary>How long this node has led in this term; zero when it does not lead.</summary>
-    public TimeSpan HeldFor => _hold is { } hold ? time.GetElapsedTime(hold.Since) : TimeSpan.Zero;
-
     /// <summary>
     /// False while nobody is to take over by himself: then a leader that cannot renew its lease goes on, and its guard leaves it alone. Takes effect
     /// with the next <see cref="TakeAsync"/> or <see cref="SayAsync"/>, which tell the others.
@@ -111,7 +108,6 @@ internal sealed partial class LeaderLease(
                 }
 
                 hold.WrittenAt = commit.Revision;
-                hold.Since = time.GetTimestamp();
                 hold.Keeper = Task.Run(() => KeepAsync(hold), CancellationToken.None);
                 _hold = hold;
                 LogTaken(_node, begins.Timeline, commit.Revision);
@@ -475,9 +471,6 @@ internal sealed partial class LeaderLease(
         /// Timestamp from which it is known for the length of a lease that nobody else leads: the store ends the lease by its renewals, and the other nodes count from the heartbeats.
         /// </summary>
         public long ProvenAt => Math.Max(IsReplaced && Yields ? Lease.RenewedAt : Math.Min(Lease.RenewedAt, HeartbeatAt), VouchedAt);
-
-        /// <summary>When it was taken.</summary>
-        public long Since { get; set; }
 
         public Task Keeper { get; set; } = Task.CompletedTask;
 

@@ -65,9 +65,6 @@ internal static partial class NodeLog
     [LoggerMessage(2021, LogLevel.Warning, "Waiting until the cluster is initialised: {Why}")]
     public static partial void Waiting(ILogger logger, string why);
 
-    [LoggerMessage(2022, LogLevel.Warning, "The cluster's nodes have changed: this agent begins anew with {Nodes}")]
-    public static partial void MembersChanged(ILogger logger, string nodes);
-
     [LoggerMessage(2023, LogLevel.Information, "Restarting PostgreSQL, a {Role}, for operation {Operation}")]
     public static partial void Restarting(ILogger logger, string operation, NodeRole role);
 

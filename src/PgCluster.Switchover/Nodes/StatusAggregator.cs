@@ -94,12 +94,12 @@ internal static class NodeValidation
         {
             if (connection.Type is not [var type])
             {
-                return $"invalid connection type: {connection.Type}";
+                return $"a connection has an unknown type: {connection.Type}";
             }
 
             if (type is < 'A' or > 'D' || ConnectionTag.IsNext(type) != connection.IsNext)
             {
-                return $"node has invalid connection type: {type}";
+                return $"a connection of this node has an unexpected type: {type}";
             }
         }
 
