@@ -175,7 +175,7 @@ internal sealed class ByHand : IAsyncDisposable
             },
             TimeProvider.System,
             Microsoft.Extensions.Logging.Abstractions.NullLogger<LocalPostgresServer>.Instance);
-        await server.Replication.FollowAsync(new Engine.Nodes.UpstreamAddress(targetName, target.Host, target.Port), cancellationToken);
+        await server.Replication.FollowAsync(new Engine.State.UpstreamAddress(targetName, target.Host, target.Port), cancellationToken);
         _servers[old.Name] = await OpenAsync(old, cancellationToken);
     }
 

@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using PgCluster;
 using PgCluster.Bench;
-using PgCluster.Engine.Roles;
+using PgCluster.Engine.Rules;
 
 // How long the plan of a large cluster takes, beside the least that whoever plans has to do: put the same members in order once.
 const double AllowedMs = 20;

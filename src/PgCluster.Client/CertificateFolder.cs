@@ -3,10 +3,10 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using PgCluster.Adapters.Certificates;
-using PgCluster.Adapters.Process;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.Access;
+using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Client;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Client;
 

@@ -1,9 +1,9 @@
 using PgCluster.Adapters;
-using PgCluster.Engine.Election;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Maintenance;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Client;
 

@@ -21,7 +21,7 @@ internal sealed partial class ClusterConnection
             : throw new PgClusterException(Reason.PlanStale, $"job {id} does not run on {node}. It may have ended") { Target = node };
     }
 
-    /// <summary>See <see cref="Engine.Nodes.INodeAgent.CancelJobAsync"/>.</summary>
+    /// <summary>See <see cref="Engine.Ports.INodeAgent.CancelJobAsync"/>.</summary>
     public async Task CancelJobAsync(string node, string id, string actor, CancellationToken cancellationToken)
     {
         var site = await _sites.NowAsync(cancellationToken);

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Client;
 

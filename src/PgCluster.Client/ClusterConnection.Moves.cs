@@ -1,5 +1,6 @@
-using PgCluster.Engine.Switchover;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Switchover;
 
 namespace PgCluster.Client;

@@ -1,13 +1,7 @@
 using PgCluster.Adapters.Grpc;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Daemons;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Maintenance;
-using PgCluster.Engine.Membership;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Rejoin;
-using PgCluster.Engine.Restart;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Client;
 

@@ -3,17 +3,12 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters;
 using PgCluster.Adapters.Etcd;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Election;
 using PgCluster.Engine.Events;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Maintenance;
-using PgCluster.Engine.Membership;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Readiness;
 using PgCluster.Engine.State;
-using PgCluster.Engine.Synchronous;
-using PgCluster.Engine.Topology;
 
 namespace PgCluster.Client;
 

@@ -1,7 +1,7 @@
 using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Peers;
-using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Operations;
 
 namespace PgCluster.Client;
 

@@ -1,11 +1,9 @@
 using PgCluster.Adapters.Peers;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Daemons;
 using PgCluster.Engine.Health;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Client;
 

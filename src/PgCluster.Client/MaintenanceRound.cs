@@ -1,5 +1,5 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Readiness;
+using PgCluster.Engine.Operations;
 
 namespace PgCluster.Client;
 

@@ -1,10 +1,10 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Membership;
+using PgCluster.Engine.Health;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
 
 namespace PgCluster.Client;
 

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text;
 using PgCluster.Adapters.Toml;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Playground;
 

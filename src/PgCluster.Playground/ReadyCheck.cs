@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.Configuration;
 
 namespace PgCluster.Playground;
 

@@ -1,6 +1,6 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Faults;
 using PgCluster.Tests.Simulation.Postgres;

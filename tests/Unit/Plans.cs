@@ -1,12 +1,6 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Daemons;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Maintenance;
-using PgCluster.Engine.Membership;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Rejoin;
-using PgCluster.Engine.Restart;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Rules;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit;

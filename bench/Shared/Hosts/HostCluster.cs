@@ -5,7 +5,7 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 using PgCluster.Playground;
 using PgCluster.Playground.Hosts;
 using PgCluster.Tests.Integration.Fixtures;

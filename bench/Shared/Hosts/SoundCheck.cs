@@ -1,5 +1,5 @@
 using Npgsql;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Playground;
 
 namespace PgCluster.Bench.Hosts;

@@ -1,7 +1,7 @@
 using Etcdserverpb;
 using Grpc.Core;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

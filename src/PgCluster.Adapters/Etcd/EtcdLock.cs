@@ -1,7 +1,7 @@
 using System.Globalization;
 using Etcdserverpb;
 using Google.Protobuf;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

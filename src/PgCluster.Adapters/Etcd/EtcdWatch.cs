@@ -1,10 +1,10 @@
 using System.Runtime.CompilerServices;
 using System.Threading.Channels;
-using Google.Protobuf;
 using Etcdserverpb;
+using Google.Protobuf;
 using Grpc.Core;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

@@ -1,7 +1,7 @@
 using Etcdserverpb;
 using Google.Protobuf;
 using Mvccpb;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

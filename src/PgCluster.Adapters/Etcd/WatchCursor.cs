@@ -1,6 +1,6 @@
 using Etcdserverpb;
 using Mvccpb;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Etcd;
 

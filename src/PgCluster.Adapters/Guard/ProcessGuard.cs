@@ -3,7 +3,8 @@ using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Guard;
 

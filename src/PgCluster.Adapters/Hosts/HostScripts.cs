@@ -23,7 +23,7 @@ internal static class HostScripts
         apt() { apt-get -qq -y --no-install-recommends -o DPkg::Lock::Timeout=600 -o Dpkg::Options::=--force-confold "$@"; }
         """;
 
-    /// <summary>Prints the lines of a <see cref="Engine.Hosts.HostSurvey"/>. A new host has no package lists: they are read into a temporary folder.</summary>
+    /// <summary>Prints the lines of a <see cref="Engine.Rules.HostSurvey"/>. A new host has no package lists: they are read into a temporary folder.</summary>
     public static string Survey(IEnumerable<string> paths) => $$"""
         . /etc/os-release
         echo "system=$PRETTY_NAME"

@@ -1,6 +1,6 @@
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Hosts;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Hosts;
 

@@ -1,7 +1,6 @@
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Hosts;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Hosts;
 

@@ -7,7 +7,7 @@ using MailKit.Security;
 using MimeKit;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Notifications;
+using PgCluster.Engine.Events;
 
 namespace PgCluster.Adapters.Notifications;
 

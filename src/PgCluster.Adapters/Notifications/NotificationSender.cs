@@ -1,5 +1,5 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Notifications;
+using PgCluster.Engine.Events;
 
 namespace PgCluster.Adapters.Notifications;
 

@@ -3,7 +3,7 @@ using System.Net.Sockets;
 using System.Text;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Notifications;
+using PgCluster.Engine.Events;
 
 namespace PgCluster.Adapters.Notifications;
 

@@ -1,7 +1,8 @@
 using Grpc.Core;
 using PgCluster.Adapters.Peers;
-using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Pacemaker;

@@ -3,10 +3,7 @@ using System.Net.Sockets;
 using Grpc.Core;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Daemons;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
 using PgCluster.Protos.Pgcm;
 using PgCluster.Protos.V1;
 

@@ -1,4 +1,5 @@
-using PgCluster.Engine.Daemons;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;

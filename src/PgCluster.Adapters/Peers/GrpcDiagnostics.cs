@@ -1,7 +1,7 @@
 using Grpc.Core;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Access;
+using PgCluster.Engine.Operations;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;

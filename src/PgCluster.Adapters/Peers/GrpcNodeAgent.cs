@@ -1,8 +1,6 @@
-using PgCluster.Engine;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Rejoin;
-using PgCluster.Engine.Roles;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;

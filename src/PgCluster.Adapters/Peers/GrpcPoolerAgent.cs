@@ -1,4 +1,6 @@
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;

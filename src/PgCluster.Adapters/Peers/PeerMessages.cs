@@ -1,5 +1,6 @@
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using Wire = PgCluster.Protos.V1;
 
 namespace PgCluster.Adapters.Peers;

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.PgBouncer;
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Pooling;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.PgBouncer;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.PgBouncer;
 

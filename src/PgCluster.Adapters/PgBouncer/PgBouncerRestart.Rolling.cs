@@ -1,6 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.PgBouncer;
 

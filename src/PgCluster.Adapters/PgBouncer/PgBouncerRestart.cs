@@ -1,7 +1,8 @@
 using System.Collections;
 using System.Globalization;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using OsProcess = System.Diagnostics.Process;
 
 namespace PgCluster.Adapters.PgBouncer;

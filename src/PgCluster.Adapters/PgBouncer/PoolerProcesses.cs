@@ -1,5 +1,5 @@
 using System.Globalization;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.PgBouncer;
 

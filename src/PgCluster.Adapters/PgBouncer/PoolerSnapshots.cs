@@ -1,4 +1,5 @@
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.PgBouncer;
 

@@ -1,8 +1,8 @@
 using System.Globalization;
 using System.Text;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Switchover;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.PgBouncer;
 

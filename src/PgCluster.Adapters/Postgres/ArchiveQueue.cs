@@ -1,6 +1,5 @@
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Archive;
-using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Numerics;
 using System.Runtime.InteropServices;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -1,6 +1,6 @@
 using System.Text.Json;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

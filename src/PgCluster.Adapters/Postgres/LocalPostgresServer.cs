@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
-using PgCluster.Engine.Archive;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -1,5 +1,5 @@
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Membership;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Membership;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

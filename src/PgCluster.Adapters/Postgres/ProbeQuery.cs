@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

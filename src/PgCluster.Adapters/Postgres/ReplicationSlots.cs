@@ -1,7 +1,8 @@
 using System.Text.Json;
 using Npgsql;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

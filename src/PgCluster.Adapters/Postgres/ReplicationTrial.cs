@@ -1,5 +1,5 @@
 using System.Globalization;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

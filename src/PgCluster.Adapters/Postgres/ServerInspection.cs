@@ -1,7 +1,7 @@
 using System.Text.Json;
 using Npgsql;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

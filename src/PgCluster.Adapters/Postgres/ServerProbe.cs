@@ -4,9 +4,9 @@ using System.Net.Sockets;
 using System.Text.Json;
 using Microsoft.Extensions.Logging.Abstractions;
 using Npgsql;
-using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Postgres;
 

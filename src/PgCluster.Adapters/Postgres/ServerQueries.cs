@@ -1,8 +1,8 @@
 using System.Globalization;
 using System.Text.Json;
 using Npgsql;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Switchover;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -1,8 +1,8 @@
 using System.Globalization;
 using Npgsql;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Restart;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -1,7 +1,9 @@
 using System.Globalization;
 using Npgsql;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text.Json;
 using Npgsql;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

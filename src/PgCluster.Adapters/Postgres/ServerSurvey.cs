@@ -1,8 +1,7 @@
 using System.Text.Json;
 using Npgsql;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

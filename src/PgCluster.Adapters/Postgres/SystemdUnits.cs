@@ -1,6 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Hosts;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

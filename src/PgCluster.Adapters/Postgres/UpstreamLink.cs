@@ -1,8 +1,7 @@
 using System.Globalization;
 using Npgsql;
 using Npgsql.Replication;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

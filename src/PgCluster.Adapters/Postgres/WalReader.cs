@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using System.Numerics;
-using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Net.Sockets;
 using Npgsql;
-using PgCluster.Engine.Measurement;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Postgres;
 

@@ -1,5 +1,6 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Roles;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Adapters.Process;
 

@@ -1,5 +1,5 @@
 using System.CommandLine;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Agent.Commands;
 

@@ -3,8 +3,8 @@ using Microsoft.Extensions.Logging;
 using PgCluster.Adapters;
 using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Hosting;
-using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Operations;
 
 namespace PgCluster.Agent.Commands;
 

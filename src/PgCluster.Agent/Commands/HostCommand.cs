@@ -1,6 +1,6 @@
 using System.CommandLine;
 using PgCluster.Adapters.Hosts;
-using PgCluster.Engine.Hosts;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Agent.Commands;
 

@@ -1,7 +1,7 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Daemons;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Daemons;
 

@@ -1,7 +1,7 @@
 using System.Runtime.InteropServices;
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Daemons;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Daemons;
 

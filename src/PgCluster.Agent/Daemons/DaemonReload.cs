@@ -1,6 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Daemons;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Daemons;
 

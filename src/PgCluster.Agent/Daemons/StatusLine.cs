@@ -1,6 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Daemons;
 

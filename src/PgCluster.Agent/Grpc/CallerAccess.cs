@@ -2,8 +2,8 @@ using Grpc.Core;
 using Grpc.Core.Interceptors;
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Agent.Grpc;
 

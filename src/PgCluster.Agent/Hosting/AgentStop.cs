@@ -1,9 +1,9 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Adapters.Hosts;
 using PgCluster.Agent.Daemons;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Hosts;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Agent.Hosting;
 

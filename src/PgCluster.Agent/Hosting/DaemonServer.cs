@@ -20,7 +20,7 @@ using Microsoft.Extensions.Options;
 using PgCluster.Adapters.Grpc;
 using PgCluster.Agent.Grpc;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Membership;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Hosting;
 

@@ -1,6 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Pooling;
 using PgCluster.Handoff;
 

@@ -3,11 +3,11 @@ using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Agent.Services;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Membership;
 using PgCluster.Engine.Native;
-using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Hosting;
 

@@ -4,9 +4,10 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Agent.Commands;
 using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Services;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Hosting;
 

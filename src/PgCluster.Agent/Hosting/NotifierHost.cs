@@ -4,8 +4,8 @@ using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.Notifications;
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Notifications;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Events;
+using PgCluster.Engine.Ports;
 
 namespace PgCluster.Agent.Hosting;
 

@@ -6,7 +6,7 @@ using PgCluster.Agent.Services;
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Membership;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Hosting;
 

@@ -1,8 +1,7 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Maintenance;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Hosting;
 

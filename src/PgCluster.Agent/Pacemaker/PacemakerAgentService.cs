@@ -1,7 +1,7 @@
 using Grpc.Core;
 using PgCluster.Adapters.Peers;
-using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Pacemaker;

@@ -4,7 +4,7 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Agent.Hosting;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Pacemaker;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Pacemaker;

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Services;
 

@@ -1,6 +1,6 @@
 using PgCluster.Adapters.Certificates;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Notifications;
+using PgCluster.Engine.Events;
 
 namespace PgCluster.Agent.Services;
 

@@ -1,8 +1,7 @@
 using Grpc.Core;
-using PgCluster.Engine.Access;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Services;
 

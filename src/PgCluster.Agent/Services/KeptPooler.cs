@@ -4,7 +4,8 @@ using PgCluster.Adapters;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Services;
 

@@ -2,8 +2,7 @@ using Microsoft.Extensions.Logging;
 using PgCluster.Agent.Hosting;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Services;
 

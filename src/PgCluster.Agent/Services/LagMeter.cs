@@ -1,5 +1,7 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Services;
 

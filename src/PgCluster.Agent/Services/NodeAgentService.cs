@@ -3,11 +3,12 @@ using System.Text.Json;
 using Grpc.Core;
 using PgCluster.Adapters.Peers;
 using PgCluster.Agent.Grpc;
-using PgCluster.Engine;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Roles;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Services;

@@ -3,9 +3,10 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using PgCluster.Agent.Hosting;
-using PgCluster.Engine.Health;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Notifications;
+using PgCluster.Engine.Agent;
+using PgCluster.Engine.Events;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Agent.Services;
 

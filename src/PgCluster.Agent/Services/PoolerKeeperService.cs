@@ -1,7 +1,8 @@
 using Grpc.Core;
 using PgCluster.Adapters.Peers;
 using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 
 namespace PgCluster.Agent.Services;

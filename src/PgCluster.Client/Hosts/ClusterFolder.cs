@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Hosts;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Client.Hosts;
 

@@ -1,5 +1,5 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Hosts;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Client.Hosts;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using PgCluster.Adapters.Hosts;
-using PgCluster.Engine.Hosts;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Client.Hosts;
 

@@ -1,8 +1,7 @@
 using System.Globalization;
 using PgCluster.Adapters.Hosts;
-using PgCluster.Engine.Hosts;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Operations;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Client.Hosts;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using static System.FormattableString;
 using static PgCluster.Client.Pictures.Html;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using static System.FormattableString;
 
 namespace PgCluster.Client.Pictures;

@@ -1,6 +1,4 @@
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Events;
 

@@ -1,6 +1,5 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Health;
 

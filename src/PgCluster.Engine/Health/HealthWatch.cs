@@ -1,8 +1,6 @@
 using Microsoft.Extensions.Logging;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.State;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Health;
 

@@ -1,3 +1,5 @@
+using PgCluster.Engine.State;
+
 namespace PgCluster.Engine.Health;
 
 /// <summary>

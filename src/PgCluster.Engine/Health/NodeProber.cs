@@ -1,7 +1,7 @@
 using System.Globalization;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Health;
 

@@ -1,9 +1,5 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Health;
-using PgCluster.Engine.Maintenance;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Native;
 

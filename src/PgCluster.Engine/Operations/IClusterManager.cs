@@ -1,8 +1,5 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Health;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
 
 namespace PgCluster.Engine.Operations;
 

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Xml;
 using System.Xml.Linq;
 using System.Xml.XPath;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pacemaker;
 

@@ -1,5 +1,6 @@
 using System.Globalization;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pacemaker;
 

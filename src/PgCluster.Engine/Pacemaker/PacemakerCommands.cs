@@ -1,8 +1,8 @@
 using System.Globalization;
-using PgCluster.Engine.Access;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Rejoin;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Agent;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pacemaker;
 

@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pacemaker;
 

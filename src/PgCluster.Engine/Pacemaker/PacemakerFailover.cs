@@ -1,8 +1,6 @@
 using System.Globalization;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pacemaker;
 

@@ -1,10 +1,7 @@
 using System.Globalization;
-using PgCluster.Engine.Archive;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pacemaker;
 

@@ -39,7 +39,7 @@ internal static partial class PacemakerLog
     public static partial void Defect(ILogger logger, Exception error);
 
     [LoggerMessage(9112, LogLevel.Warning, "Coming back as a standby of {Primary}: {Method}, because {Why}")]
-    public static partial void Rejoining(ILogger logger, string primary, Rejoin.RejoinMethod method, string why);
+    public static partial void Rejoining(ILogger logger, string primary, Rules.RejoinMethod method, string why);
 
     [LoggerMessage(9113, LogLevel.Warning, "pg_rewind did not help, so a new copy is made: {Error}")]
     public static partial void RewindFailed(ILogger logger, string error);

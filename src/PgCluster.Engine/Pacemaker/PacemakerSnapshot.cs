@@ -1,4 +1,5 @@
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pacemaker;
 

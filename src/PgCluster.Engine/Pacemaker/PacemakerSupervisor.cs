@@ -1,10 +1,8 @@
 using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Switchover;
-using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Pacemaker;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
 
 namespace PgCluster.Engine.Pacemaker;
 

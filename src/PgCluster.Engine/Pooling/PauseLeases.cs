@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Ports;
 
 namespace PgCluster.Engine.Pooling;
 

@@ -1,7 +1,6 @@
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Ports;
 using PgCluster.Engine.State;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.Pooling;
 

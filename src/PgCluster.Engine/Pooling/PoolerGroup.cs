@@ -1,8 +1,7 @@
 using System.Collections.Concurrent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Operations;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pooling;
 

@@ -1,4 +1,6 @@
 using System.Globalization;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pooling;
 
@@ -98,7 +100,7 @@ internal sealed class PoolerProbe(
     private static string Target(PoolerDatabase database)
     {
         var host = database.Host ?? "socket";
-        return new Topology.PrimaryAddress(host, database.Port).ToHostAndPort();
+        return new State.PrimaryAddress(host, database.Port).ToHostAndPort();
     }
 
     private static string? Join(IEnumerable<string> values)

@@ -1,7 +1,6 @@
 using System.Threading.Channels;
 using Microsoft.Extensions.Logging;
 using PgCluster.Engine.State;
-using PgCluster.Engine.Store;
 
 namespace PgCluster.Engine.Pooling;
 

@@ -1,5 +1,7 @@
 using System.Globalization;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pooling;
 

@@ -1,5 +1,7 @@
 using Microsoft.Extensions.Logging;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Engine.Pooling;
 

@@ -1,11 +1,4 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Maintenance;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Switchover;
-using PgCluster.Engine.Topology;
 
 namespace PgCluster.Engine.State;
 

@@ -1,11 +1,3 @@
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Roles;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Switchover;
-using PgCluster.Engine.Topology;
-
 namespace PgCluster.Engine.State;
 
 /// <summary>One key as its record; see <see cref="ClusterState"/>, which reads keys that must fit together.</summary>

@@ -6,10 +6,7 @@ using PgCluster.Adapters.Grpc;
 using PgCluster.Adapters.Process;
 using PgCluster.Agent.Hosting;
 using PgCluster.Client;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Protos.V1;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -5,8 +5,7 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Agent.Hosting;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Postgres;
 

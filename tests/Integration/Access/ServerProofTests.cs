@@ -2,8 +2,8 @@ using Npgsql;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Postgres;
 

@@ -3,7 +3,7 @@ using Npgsql;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Rules;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Logs;

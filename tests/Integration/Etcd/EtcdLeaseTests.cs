@@ -1,5 +1,4 @@
 using PgCluster.Adapters.Etcd;
-using PgCluster.Engine.Store;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Etcd;

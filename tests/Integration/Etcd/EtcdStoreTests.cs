@@ -1,6 +1,5 @@
 using PgCluster.Adapters.Etcd;
-using PgCluster.Engine.Operations;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Etcd;

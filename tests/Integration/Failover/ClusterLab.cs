@@ -9,8 +9,7 @@ using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -1,9 +1,6 @@
-using PgCluster.Engine.Daemons;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Rejoin;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Integration.Failover;
 

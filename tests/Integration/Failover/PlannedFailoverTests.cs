@@ -1,8 +1,7 @@
 using System.Globalization;
 using Npgsql;
 using PgCluster.Client;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

@@ -1,8 +1,7 @@
 using Npgsql;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

@@ -1,6 +1,5 @@
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Pooling;
 using Microsoft.Extensions.Logging.Abstractions;
+using PgCluster.Engine.Pooling;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

@@ -2,10 +2,9 @@ using System.Globalization;
 using Npgsql;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Native;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

@@ -75,7 +75,7 @@ public sealed class SilentPrimaryTests(ShortDeadlinesLab lab)
 
         // Without this standby no election has a quorum.
         await lab.PowerOffAsync(nodes[1]);
-        await Poll.UntilAsync("its report has expired", async () => await lab.Store.GetAsync(Engine.Topology.StoreKeys.Nodes + nodes[1], Token) is null);
+        await Poll.UntilAsync("its report has expired", async () => await lab.Store.GetAsync(Engine.State.StoreKeys.Nodes + nodes[1], Token) is null);
         using (await CrashAndHoldRecoveryAsync(lab, nodes[0]))
         {
             await KeepsItsPostmasterAsync(lab, nodes[0]);

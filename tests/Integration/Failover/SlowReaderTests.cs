@@ -2,8 +2,8 @@ using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Native;
+using PgCluster.Engine.Operations;
 using PgCluster.Tests.Integration.Fixtures;
 using Process = System.Diagnostics.Process;
 

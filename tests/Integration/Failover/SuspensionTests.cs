@@ -21,7 +21,7 @@ public sealed class SuspensionTests(FastLeaderLab lab)
         // Its agent dies for good, and its lease ends: without the suspension the guard would have stopped the server and another would lead.
         var postmaster = lab.Postmaster(primary);
         await lab.KillAsync("agent-" + primary);
-        await Poll.UntilAsync("the lease has ended", async () => await lab.Store.GetAsync(Engine.Topology.StoreKeys.Leader, Token) is null);
+        await Poll.UntilAsync("the lease has ended", async () => await lab.Store.GetAsync(Engine.State.StoreKeys.Leader, Token) is null);
         Assert.True(postmaster.IsRunning, "the guard stopped the primary of a suspended cluster");
         Assert.Equal(lab.PortOf(primary), await lab.WriteThroughAsync("app"));
 
@@ -44,7 +44,7 @@ public sealed class SuspensionTests(FastLeaderLab lab)
         await lab.WaitUntilSoundAsync();
         Assert.Equal((primary, postmaster), (await lab.PrimaryAsync(), lab.Postmaster(primary)));
         await Poll.UntilAsync("the leader is guarded again", async () =>
-            Engine.Leadership.LastLeader.FromJson((await lab.Store.GetAsync(Engine.Topology.StoreKeys.LastLeader, Token))?.Value) is { Unguarded: false });
+            Engine.State.LastLeader.FromJson((await lab.Store.GetAsync(Engine.State.StoreKeys.LastLeader, Token))?.Value) is { Unguarded: false });
 
         // Beside these it may have that nobody could take over.
         Assert.Equal(["resume", "suspend"], (await lab.Cluster.GetHistoryAsync(Token)).Select(r => r.Kind).Where(k => k is "resume" or "suspend").Take(2));

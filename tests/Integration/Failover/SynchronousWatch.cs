@@ -1,7 +1,6 @@
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Synchronous;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

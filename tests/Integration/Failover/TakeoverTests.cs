@@ -1,9 +1,7 @@
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Rejoin;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

@@ -1,7 +1,7 @@
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Native;
+using PgCluster.Engine.Operations;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Failover;

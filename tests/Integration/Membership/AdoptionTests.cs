@@ -1,7 +1,5 @@
 using Npgsql;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 

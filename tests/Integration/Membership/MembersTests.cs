@@ -1,9 +1,7 @@
 using System.Security.Cryptography;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

@@ -1,9 +1,8 @@
 using System.Runtime.Versioning;
 using Npgsql;
-using PgCluster.Engine.Membership;
 using PgCluster.Engine.Native;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 
@@ -180,7 +179,7 @@ public sealed class NewClusterTests(NewClusterLab lab) : IClassFixture<NewCluste
 
     private sealed class HeldLock(IStoreLock held) : IAsyncDisposable
     {
-        public Engine.Nodes.OperationToken Token { get; } = new("by-hand", held.Key, held.CreateRevision);
+        public Engine.Ports.OperationToken Token { get; } = new("by-hand", held.Key, held.CreateRevision);
 
         public ValueTask DisposeAsync() => held.DisposeAsync();
     }

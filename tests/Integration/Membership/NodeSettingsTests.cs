@@ -1,10 +1,7 @@
 using System.Collections.Concurrent;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 

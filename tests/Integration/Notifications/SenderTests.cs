@@ -1,6 +1,6 @@
 using PgCluster.Adapters.Notifications;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Notifications;
+using PgCluster.Engine.Events;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Notifications;

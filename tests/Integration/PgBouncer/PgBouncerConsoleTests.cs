@@ -3,7 +3,7 @@ using Npgsql;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Agent.Services;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.PgBouncer;

@@ -1,8 +1,7 @@
 using System.Globalization;
 using PgCluster.Adapters;
 using PgCluster.Adapters.PgBouncer;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 

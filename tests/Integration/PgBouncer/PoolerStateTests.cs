@@ -5,6 +5,7 @@ using Npgsql.Replication;
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Pooling;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.PgBouncer;

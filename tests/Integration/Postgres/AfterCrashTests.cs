@@ -1,7 +1,8 @@
 using System.Globalization;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Agent;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Integration.Postgres;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Integration.Postgres;
 

@@ -3,7 +3,7 @@ using System.Net.Sockets;
 using System.Text.RegularExpressions;
 using Npgsql;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 using PgCluster.Switchover;
 using PgCluster.Tests.Integration.Fixtures;
 

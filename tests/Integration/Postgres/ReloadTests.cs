@@ -1,4 +1,4 @@
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Postgres;

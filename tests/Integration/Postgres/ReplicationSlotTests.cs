@@ -1,5 +1,6 @@
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Integration.Postgres;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using PgCluster.Adapters.Certificates;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Fixtures;
 
 namespace PgCluster.Tests.Integration.Postgres;

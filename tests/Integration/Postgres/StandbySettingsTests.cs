@@ -1,9 +1,9 @@
 using System.Globalization;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Restart;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Integration.Postgres;
 

@@ -3,7 +3,6 @@ using System.Globalization;
 using Npgsql;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Nodes;
 
 namespace PgCluster.Tests.Integration.Postgres;
 

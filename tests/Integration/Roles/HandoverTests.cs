@@ -1,7 +1,5 @@
 using PgCluster.Client;
-using PgCluster.Engine.Roles;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Roles;
+using PgCluster.Engine.Rules;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -1,6 +1,6 @@
 using PgCluster.Adapters.Process;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Roles;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Integration.Roles;
 

@@ -1,7 +1,7 @@
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Roles;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 

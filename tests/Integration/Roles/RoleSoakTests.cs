@@ -2,7 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Roles;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
 
 namespace PgCluster.Tests.Integration.Roles;

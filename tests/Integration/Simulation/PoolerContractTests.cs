@@ -1,5 +1,5 @@
 using Npgsql;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Ports;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Simulation.Contracts;
 

@@ -1,4 +1,3 @@
-using PgCluster.Engine.Switchover;
 using PgCluster.Switchover;
 
 namespace PgCluster.Tests.Integration.Switchover;

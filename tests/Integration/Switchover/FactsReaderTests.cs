@@ -1,5 +1,4 @@
 using Npgsql;
-using PgCluster.Engine.Switchover;
 using PgCluster.Switchover;
 using PgCluster.Tests.Integration.Fixtures;
 

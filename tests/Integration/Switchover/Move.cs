@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using Npgsql;
 using PgCluster.Client;
-using PgCluster.Engine.Operations;
 using PgCluster.Tests.Integration.Fixtures;
 using Xunit.Sdk;
 

@@ -1,7 +1,6 @@
 using System.Text.RegularExpressions;
 using PgCluster.Adapters.Postgres;
 using PgCluster.Client;
-using PgCluster.Engine.Membership;
 using PgCluster.Switchover;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

@@ -1,9 +1,8 @@
 using System.Globalization;
 using Npgsql;
 using PgCluster.Client;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Switchover;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 

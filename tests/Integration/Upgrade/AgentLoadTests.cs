@@ -1,8 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Text.Json;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 using PgCluster.Tests.Integration.Grpc;

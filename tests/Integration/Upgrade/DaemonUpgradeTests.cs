@@ -2,8 +2,7 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Text;
 using PgCluster.Adapters.Process;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;
 

@@ -1,8 +1,6 @@
 using PgCluster.Adapters.Process;
 using PgCluster.Client;
-using PgCluster.Engine.Leadership;
 using PgCluster.Engine.State;
-using PgCluster.Engine.Topology;
 using PgCluster.Playground;
 using PgCluster.Tests.Integration.Failover;
 using PgCluster.Tests.Integration.Fixtures;

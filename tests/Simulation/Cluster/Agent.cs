@@ -1,6 +1,7 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Pooling;
 using PgCluster.Tests.Simulation.Postgres;

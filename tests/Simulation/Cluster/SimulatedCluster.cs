@@ -1,7 +1,5 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Pooling;
 using PgCluster.Tests.Simulation.Postgres;

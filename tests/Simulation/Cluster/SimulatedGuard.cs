@@ -1,4 +1,4 @@
-using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Ports;
 using PgCluster.Tests.Simulation.Postgres;
 
 namespace PgCluster.Tests.Simulation.Cluster;

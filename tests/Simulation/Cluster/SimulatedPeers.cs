@@ -1,7 +1,4 @@
-using PgCluster.Engine.Daemons;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
 
 namespace PgCluster.Tests.Simulation.Cluster;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Ports;
 
 namespace PgCluster.Tests.Simulation.Contracts;
 

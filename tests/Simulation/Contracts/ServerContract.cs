@@ -1,5 +1,8 @@
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.Agent;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Simulation.Contracts;
 

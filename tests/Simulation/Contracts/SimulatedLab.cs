@@ -1,5 +1,5 @@
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Pooling;

@@ -1,6 +1,6 @@
-using PgCluster.Engine.Store;
-using static PgCluster.Engine.Store.StoreCondition;
-using static PgCluster.Engine.Store.StoreOperation;
+using PgCluster.Engine.State;
+using static PgCluster.Engine.State.StoreCondition;
+using static PgCluster.Engine.State.StoreOperation;
 
 namespace PgCluster.Tests.Simulation.Contracts;
 

@@ -1,5 +1,5 @@
 using System.Globalization;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Simulation.Etcd;
 

@@ -1,7 +1,6 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Maintenance;
-using PgCluster.Engine.Restart;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Cluster;
 using PgCluster.Tests.Simulation.Postgres;
 

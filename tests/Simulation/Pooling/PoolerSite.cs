@@ -1,8 +1,8 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Switchover;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Simulation.Etcd;
 using PgCluster.Tests.Simulation.Postgres;
 

@@ -1,5 +1,7 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Simulation.Pooling;
 

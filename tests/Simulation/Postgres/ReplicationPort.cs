@@ -1,4 +1,5 @@
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Simulation.Postgres;
 

@@ -1,5 +1,5 @@
-using PgCluster.Engine.Archive;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Simulation.Postgres;
 

@@ -1,7 +1,7 @@
-using PgCluster.Engine.Archive;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Rejoin;
-using PgCluster.Engine.Switchover;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Simulation.Postgres;
 

@@ -1,5 +1,5 @@
-using PgCluster.Engine.Access;
 using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Operations;
 
 namespace PgCluster.Tests.Unit.Access;
 

@@ -25,7 +25,7 @@ public sealed partial class ClusterManagerTests
         "PgCluster.Engine/Configuration/PgcmFile.cs",
 
         // A property of a stored record.
-        "PgCluster.Engine/Nodes/NodeReport.cs",
+        "PgCluster.Engine/State/Nodes/NodeReport.cs",
 
         // The default and the help of the flag --manager.
         "PgCluster.Agent/Commands/PlaygroundCommand.cs",

@@ -23,8 +23,8 @@ public sealed class TestAreasTests
         Assert.All(SourceTree.Files("tests/Pester", "*.Tests.ps1"), file => Assert.NotEmpty(TestAreas.OfPester(file).Area));
 
     [Theory]
-    [InlineData("src/PgCluster.Engine/Roles/RoleRule.cs", "Roles")]
-    [InlineData("src/PgCluster.Engine/Rejoin/RejoinRule.cs", "Rejoin", "Postgres")]
+    [InlineData("src/PgCluster.Engine/Rules/Roles/RoleRule.cs", "Roles")]
+    [InlineData("src/PgCluster.Engine/Rules/Rejoin/RejoinRule.cs", "Rejoin", "Postgres")]
     [InlineData("src/PgCluster.Agent/Program.cs", "Failover", "Upgrade")]
     [InlineData("tests/Integration/Etcd/EtcdLockTests.cs", "Etcd")]
     [InlineData("tests/Pester/Daemons.Tests.ps1", "Upgrade")]

@@ -3,9 +3,9 @@ using System.Threading.Channels;
 using NSubstitute;
 using PgCluster.Client;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Health;
 using PgCluster.Tests.Unit.Support;
 

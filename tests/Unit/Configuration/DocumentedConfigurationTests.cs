@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using PgCluster.Engine.Access;
+using PgCluster.Engine.Operations;
 using PgCluster.Tests.Unit.Architecture;
 
 namespace PgCluster.Tests.Unit.Configuration;

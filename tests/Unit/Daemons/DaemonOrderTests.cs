@@ -1,4 +1,4 @@
-using PgCluster.Engine.Daemons;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Daemons;
 

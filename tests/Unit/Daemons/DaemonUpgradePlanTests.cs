@@ -1,6 +1,5 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Daemons;
-using PgCluster.Engine.Failover;
+using PgCluster.Engine.Operations;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Daemons;

@@ -2,13 +2,11 @@ using System.Globalization;
 using NSubstitute;
 using NSubstitute.ExceptionExtensions;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Election;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Health;
 using PgCluster.Tests.Unit.Support;
 

@@ -5,7 +5,7 @@ using Grpc.Core;
 using Mvccpb;
 using PgCluster.Adapters.Etcd;
 using PgCluster.Adapters.Grpc;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Etcd;
 

@@ -1,14 +1,8 @@
 using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using PgCluster.Engine;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Operations;
-using PgCluster.Engine.Roles;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
 
 namespace PgCluster.Tests.Unit.Etcd;
 

@@ -2,7 +2,7 @@ using Etcdserverpb;
 using Google.Protobuf;
 using Mvccpb;
 using PgCluster.Adapters.Etcd;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Etcd;
 

@@ -1,13 +1,7 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Events;
-using PgCluster.Engine.Failover;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Operations;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Events;
 

@@ -2,8 +2,7 @@ using System.Threading.Channels;
 using NSubstitute;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Events;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Health;
 using PgCluster.Tests.Unit.Support;
 

@@ -1,13 +1,9 @@
 using NSubstitute;
 using NSubstitute.Extensions;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Restart;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Failover;

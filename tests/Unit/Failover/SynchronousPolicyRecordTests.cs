@@ -1,7 +1,7 @@
 using FsCheck;
 using FsCheck.Fluent;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Synchronous;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Failover;

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Failover;
+using PgCluster.Engine.Operations;
 
 namespace PgCluster.Tests.Unit.Failover;
 

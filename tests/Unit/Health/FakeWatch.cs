@@ -1,5 +1,5 @@
 using System.Threading.Channels;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Health;
 

@@ -2,6 +2,7 @@ using FsCheck;
 using FsCheck.Fluent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Health;

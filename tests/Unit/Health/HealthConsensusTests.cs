@@ -1,4 +1,5 @@
 using PgCluster.Engine.Health;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Health;
 

@@ -1,9 +1,7 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Health;
 using PgCluster.Engine.Native;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Restart;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Health;

@@ -1,5 +1,5 @@
-using PgCluster.Engine.Health;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Health;
 

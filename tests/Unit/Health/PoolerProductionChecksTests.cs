@@ -1,4 +1,4 @@
-using PgCluster.Engine.Health;
+using PgCluster.Engine.Operations;
 
 namespace PgCluster.Tests.Unit.Health;
 

@@ -1,9 +1,10 @@
 using Microsoft.Extensions.Logging;
 using NSubstitute;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Health;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Health;

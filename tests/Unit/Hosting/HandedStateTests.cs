@@ -1,5 +1,5 @@
 using PgCluster.Agent.Hosting;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Pooling;
 using PgCluster.Handoff;
 

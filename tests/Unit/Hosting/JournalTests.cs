@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 using PgCluster.Agent.Daemons;
 using PgCluster.Agent.Hosting;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Hosting;
 

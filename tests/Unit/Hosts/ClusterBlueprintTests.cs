@@ -1,8 +1,7 @@
 using System.Text;
 using PgCluster.Adapters.Toml;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Hosts;
-using PgCluster.Engine.Membership;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Hosts;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Hosts;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Hosts;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Leadership;
 

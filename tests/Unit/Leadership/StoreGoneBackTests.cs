@@ -1,10 +1,8 @@
 using NSubstitute;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Rules;
 using PgCluster.Engine.State;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Leadership;

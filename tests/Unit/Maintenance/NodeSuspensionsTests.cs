@@ -1,4 +1,4 @@
-using PgCluster.Engine.Maintenance;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Maintenance;
 

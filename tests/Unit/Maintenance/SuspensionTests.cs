@@ -1,8 +1,6 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Maintenance;
+using PgCluster.Engine.Native;
 using PgCluster.Engine.State;
-using PgCluster.Engine.Topology;
 using PgCluster.Tests.Unit.Leadership;
 using PgCluster.Tests.Unit.Support;
 

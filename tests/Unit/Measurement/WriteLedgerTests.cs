@@ -1,4 +1,4 @@
-using PgCluster.Engine.Measurement;
+using PgCluster.Engine.Rules;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Measurement;

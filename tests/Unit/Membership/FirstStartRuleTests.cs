@@ -1,5 +1,5 @@
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Configuration;
 
 namespace PgCluster.Tests.Unit.Membership;

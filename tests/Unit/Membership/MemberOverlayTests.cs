@@ -1,6 +1,5 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Configuration;
 
 namespace PgCluster.Tests.Unit.Membership;

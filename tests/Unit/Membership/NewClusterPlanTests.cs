@@ -1,8 +1,6 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Configuration;
 
 namespace PgCluster.Tests.Unit.Membership;

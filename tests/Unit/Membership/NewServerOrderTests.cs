@@ -1,5 +1,5 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Membership;
+using PgCluster.Engine.Rules;
 using PgCluster.Tests.Unit.Configuration;
 
 namespace PgCluster.Tests.Unit.Membership;

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Membership;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Membership;
 

@@ -1,10 +1,9 @@
 using NSubstitute;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Nodes;

@@ -3,13 +3,11 @@ using System.Threading.Channels;
 using Microsoft.Extensions.Logging.Abstractions;
 using NSubstitute;
 using NSubstitute.ExceptionExtensions;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Leadership;
 using PgCluster.Tests.Unit.Support;
 

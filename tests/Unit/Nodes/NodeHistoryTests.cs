@@ -1,6 +1,5 @@
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Operations;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Agent;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Leadership;
 using PgCluster.Tests.Unit.Support;
 

@@ -1,9 +1,7 @@
-using PgCluster.Engine.Configuration;
 using System.Globalization;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Nodes;
 

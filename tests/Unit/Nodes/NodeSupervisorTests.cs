@@ -1,14 +1,13 @@
 using System.Collections.Concurrent;
 using NSubstitute;
 using NSubstitute.ExceptionExtensions;
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Rejoin;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Leadership;
 using PgCluster.Tests.Unit.Support;
 

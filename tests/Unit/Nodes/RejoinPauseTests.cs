@@ -1,4 +1,4 @@
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Agent;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Nodes;

@@ -1,6 +1,6 @@
 using NSubstitute;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.Agent;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Nodes;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Agent;
 
 namespace PgCluster.Tests.Unit.Nodes;
 

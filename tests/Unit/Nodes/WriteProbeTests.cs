@@ -1,5 +1,7 @@
 using NSubstitute;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Agent;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Nodes;

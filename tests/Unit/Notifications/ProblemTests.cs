@@ -1,11 +1,7 @@
 using System.Text.Json.Nodes;
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Events;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Notifications;
-using PgCluster.Engine.Operations;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Configuration;
 
 namespace PgCluster.Tests.Unit.Notifications;

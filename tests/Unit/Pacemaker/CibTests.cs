@@ -1,4 +1,5 @@
 using PgCluster.Engine.Pacemaker;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 

@@ -5,11 +5,10 @@ using NSubstitute.ExceptionExtensions;
 using PgCluster.Agent.Pacemaker;
 using PgCluster.Agent.Services;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Nodes;
 using PgCluster.Engine.Pacemaker;
-using PgCluster.Engine.Rejoin;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;

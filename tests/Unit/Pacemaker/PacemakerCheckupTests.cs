@@ -1,7 +1,7 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Health;
+using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pacemaker;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;

@@ -1,7 +1,6 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Pacemaker;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;

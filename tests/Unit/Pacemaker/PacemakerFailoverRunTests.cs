@@ -1,11 +1,10 @@
 using NSubstitute;
 using NSubstitute.ExceptionExtensions;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Operations;
 using PgCluster.Engine.Pacemaker;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;

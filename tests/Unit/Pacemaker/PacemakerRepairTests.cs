@@ -1,6 +1,4 @@
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Rejoin;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pacemaker;

@@ -1,6 +1,5 @@
 using PgCluster.Adapters.Pacemaker;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pacemaker;
 
 namespace PgCluster.Tests.Unit.Pacemaker;
 

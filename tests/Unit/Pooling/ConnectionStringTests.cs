@@ -2,7 +2,7 @@ using FsCheck;
 using FsCheck.Fluent;
 using Npgsql;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Rules;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pooling;

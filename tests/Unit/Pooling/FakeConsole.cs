@@ -1,5 +1,7 @@
 using System.Threading.Channels;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Pooling;
 

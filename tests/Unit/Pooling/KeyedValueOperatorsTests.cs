@@ -1,4 +1,4 @@
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Pooling;
 

@@ -1,4 +1,5 @@
 using PgCluster.Engine.Pooling;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pooling;

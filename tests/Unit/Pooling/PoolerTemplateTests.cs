@@ -1,8 +1,7 @@
 using System.Runtime.Versioning;
 using PgCluster.Adapters.PgBouncer;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Switchover;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Pooling;
 

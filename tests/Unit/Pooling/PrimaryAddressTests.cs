@@ -1,4 +1,4 @@
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Pooling;
 

@@ -3,7 +3,7 @@ using System.Threading.Channels;
 using NSubstitute;
 using NSubstitute.ExceptionExtensions;
 using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pooling;

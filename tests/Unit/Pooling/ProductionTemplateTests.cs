@@ -1,6 +1,6 @@
 using PgCluster.Adapters.PgBouncer;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Pooling;
 

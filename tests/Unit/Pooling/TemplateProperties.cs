@@ -1,6 +1,5 @@
 using PgCluster.Adapters.PgBouncer;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Pooling;

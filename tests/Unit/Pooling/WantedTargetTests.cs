@@ -1,6 +1,4 @@
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Switchover;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Pooling;
 

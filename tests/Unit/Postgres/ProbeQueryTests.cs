@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Postgres;
 

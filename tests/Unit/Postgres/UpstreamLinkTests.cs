@@ -1,5 +1,5 @@
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Postgres;
 

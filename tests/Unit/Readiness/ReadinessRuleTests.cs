@@ -1,9 +1,6 @@
 using PgCluster.Engine.Health;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Pacemaker;
-using PgCluster.Engine.Readiness;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Pacemaker;
 using PgCluster.Tests.Unit.Support;
 

@@ -1,5 +1,4 @@
-using PgCluster.Engine.Readiness;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Readiness;

@@ -1,6 +1,8 @@
 using FsCheck;
 using FsCheck.Fluent;
-using PgCluster.Engine.Rejoin;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Rejoin;

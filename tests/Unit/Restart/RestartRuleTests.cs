@@ -1,5 +1,5 @@
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Restart;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Restart;
 

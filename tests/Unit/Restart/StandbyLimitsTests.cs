@@ -1,4 +1,4 @@
-using PgCluster.Engine.Restart;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Restart;
 

@@ -1,5 +1,5 @@
-using PgCluster.Engine.Membership;
-using PgCluster.Engine.Roles;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Configuration;
 
 namespace PgCluster.Tests.Unit.Roles;

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Roles;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Roles;
 

@@ -1,5 +1,5 @@
 using System.Globalization;
-using PgCluster.Engine.Roles;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Roles;
 

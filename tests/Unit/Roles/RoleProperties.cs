@@ -1,6 +1,6 @@
 using FsCheck;
 using FsCheck.Fluent;
-using PgCluster.Engine.Roles;
+using PgCluster.Engine.Rules;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Roles;

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Roles;
+using PgCluster.Engine.Agent;
 
 namespace PgCluster.Tests.Unit.Roles;
 

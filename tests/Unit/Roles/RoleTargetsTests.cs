@@ -1,5 +1,5 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Roles;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Roles;
 

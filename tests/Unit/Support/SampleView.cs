@@ -1,9 +1,6 @@
-using PgCluster.Engine.Leadership;
 using PgCluster.Engine.Native;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Support;
 

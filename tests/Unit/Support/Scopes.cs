@@ -1,7 +1,7 @@
 using PgCluster.Engine.Configuration;
 using PgCluster.Engine.Operations;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Support;
 

@@ -1,5 +1,5 @@
 using NSubstitute;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Ports;
 
 namespace PgCluster.Tests.Unit.Support;
 

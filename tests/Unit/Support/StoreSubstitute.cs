@@ -1,5 +1,5 @@
 using NSubstitute;
-using PgCluster.Engine.Store;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Support;
 

@@ -1,10 +1,9 @@
 using NSubstitute;
 using NSubstitute.ExceptionExtensions;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Pooling;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Switchover;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Switchover;

@@ -1,10 +1,10 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using NSubstitute;
 using NSubstitute.ExceptionExtensions;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Store;
-using PgCluster.Engine.Switchover;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Agent;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Switchover;

@@ -1,5 +1,4 @@
-using PgCluster.Engine.Switchover;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Switchover;
 

@@ -1,6 +1,6 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Switchover;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Switchover;
 

@@ -1,5 +1,4 @@
 using PgCluster.Adapters.Postgres;
-using PgCluster.Engine.Switchover;
 using PgCluster.Switchover;
 
 namespace PgCluster.Tests.Unit.Switchover;

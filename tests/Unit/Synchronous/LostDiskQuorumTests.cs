@@ -1,7 +1,5 @@
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Synchronous;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Synchronous;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Synchronous;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Synchronous;
 

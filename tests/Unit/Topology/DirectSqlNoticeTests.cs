@@ -1,4 +1,5 @@
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Health;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Topology;
 

@@ -1,4 +1,4 @@
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Topology;
 

@@ -1,6 +1,7 @@
 using NSubstitute;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Topology;
+using PgCluster.Engine.Health;
+using PgCluster.Engine.Ports;
 using PgCluster.Tests.Unit.Support;
 
 namespace PgCluster.Tests.Unit.Topology;

@@ -1,5 +1,4 @@
-using PgCluster.Engine.Election;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 

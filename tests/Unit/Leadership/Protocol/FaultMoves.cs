@@ -1,5 +1,3 @@
-using PgCluster.Engine.Nodes;
-
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
 /// <summary>Faults, as many as the setup allows, and their end.</summary>

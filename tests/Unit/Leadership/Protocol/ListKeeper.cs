@@ -1,7 +1,7 @@
+using PgCluster.Engine.Agent;
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Synchronous;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 

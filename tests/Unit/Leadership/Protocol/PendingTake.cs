@@ -1,4 +1,4 @@
-using PgCluster.Engine.Failover;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 

@@ -1,8 +1,6 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Election;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Nodes;
-using PgCluster.Engine.Synchronous;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 

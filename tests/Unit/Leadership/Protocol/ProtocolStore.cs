@@ -1,5 +1,5 @@
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Leadership;
+using PgCluster.Engine.Agent;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 

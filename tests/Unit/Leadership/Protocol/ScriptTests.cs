@@ -1,6 +1,5 @@
 using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Election;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 

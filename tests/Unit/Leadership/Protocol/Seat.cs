@@ -1,7 +1,7 @@
 using System.Globalization;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Leadership;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Agent;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 

@@ -1,5 +1,3 @@
-using PgCluster.Engine.Nodes;
-
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
 /// <summary>The lease of a leader: it is renewed, or lost; and the take by which it begins.</summary>

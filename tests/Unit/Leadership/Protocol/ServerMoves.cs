@@ -1,5 +1,4 @@
-using PgCluster.Engine.Configuration;
-using PgCluster.Engine.Synchronous;
+using PgCluster.Engine.Rules;
 
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 

@@ -1,6 +1,5 @@
 using System.Globalization;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Leadership;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 

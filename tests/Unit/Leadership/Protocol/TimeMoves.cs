@@ -1,5 +1,3 @@
-using PgCluster.Engine.Nodes;
-
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 
 /// <summary>Time passes up to whatever it brings next; leases end, guards kill.</summary>

@@ -1,7 +1,6 @@
 using System.Globalization;
-using PgCluster.Engine.Election;
-using PgCluster.Engine.Failover;
-using PgCluster.Engine.Nodes;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
 
 namespace PgCluster.Tests.Unit.Leadership.Protocol;
 

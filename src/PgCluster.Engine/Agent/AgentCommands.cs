@@ -1,0 +1,58 @@
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>The commands that are the same under either manager.</summary>
+internal abstract class AgentCommands : ICommonNodeAgent
+{
+    private readonly AgentContext _node;
+
+    private protected AgentCommands(AgentContext node) => _node = node;
+
+    public string Name => _node.Self.Name;
+
+    public abstract Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken);
+
+    public abstract Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken);
+
+    public abstract Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken);
+
+    public Task<UnloggedTables> GetUnloggedTablesAsync(CancellationToken cancellationToken) => _node.Server.Inspection.GetUnloggedTablesAsync(cancellationToken);
+
+    public Task<NodeInspection> InspectServerAsync(IReadOnlyList<string> upstreams, CancellationToken cancellationToken) =>
+        _node.Server.Inspection.InspectServerAsync([.. upstreams.Distinct().Select(name => _node.Known(new(name, "", 0)))], cancellationToken);
+
+    public async Task<IReadOnlyList<PauseBlocker>> GetOpenTransactionsAsync(TimeSpan olderThan, CancellationToken cancellationToken) =>
+        [.. (await _node.Server.Queries.GetOpenTransactionsAsync(olderThan, cancellationToken)).Select(b => b with { Node = Name })];
+
+    public async Task<int> TerminateSessionsAsync(OperationToken operation, IReadOnlyList<int> pids, CancellationToken cancellationToken)
+    {
+        await VerifyAsync(operation, cancellationToken);
+        return await _node.Server.Queries.TerminateSessionsAsync(pids, cancellationToken);
+    }
+
+    public async Task CheckpointAsync(OperationToken operation, CancellationToken cancellationToken)
+    {
+        await VerifyAsync(operation, cancellationToken);
+        await _node.Server.Queries.CheckpointAsync(cancellationToken);
+    }
+
+    public Task<Lsn> WaitForReplayAsync(Lsn lsn, CancellationToken cancellationToken) => _node.Server.Replication.WaitForReplayAsync(lsn, cancellationToken);
+
+    public async Task<IReadOnlyList<ClientSession>> GetSessionsAsync(CancellationToken cancellationToken) =>
+        await _node.Server.Queries.GetSessionsAsync(cancellationToken);
+
+    /// <summary>Refuses a caller that may not command this server.</summary>
+    private protected virtual Task VerifyAsync(OperationToken operation, CancellationToken cancellationToken) => VerifyLockAsync(operation, cancellationToken);
+
+    private protected async Task VerifyLockAsync(OperationToken operation, CancellationToken cancellationToken)
+    {
+        var held = await _node.Store.GetLockAsync(_node.Keys.Lock, cancellationToken);
+        if (held?.Key != operation.LockKey || held.CreateRevision != operation.LockRevision)
+        {
+            throw new PgClusterException(Reason.LockLost, $"operation {operation.Id} does not hold the cluster's lock");
+        }
+    }
+}

@@ -1,0 +1,75 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>
+/// Holds the agent's <see cref="FailoverState"/> and applies <see cref="PauseRule"/> whenever it changes. Each change between two paused
+/// states repeats the request, because the earlier pause may have expired.
+/// </summary>
+internal sealed class FailoverPause(PoolerConnections contacts, ClusterConfig config, NodeConfig self, TimeProvider time)
+{
+    private static readonly Task<string> Nothing = Task.FromResult("");
+
+    private readonly Lock _sync = new();
+    private PromotionPause? _held;
+
+    public FailoverState State { get; private set; } = new();
+
+    /// <summary>The latest resume.</summary>
+    public Task Resuming { get; private set; } = Task.CompletedTask;
+
+    /// <summary>
+    /// Makes one move. The requests to pause are sent before this returns. The task never fails: it completes when the poolers have
+    /// answered, and after a resume it says what became of each.
+    /// </summary>
+    public Task<string> Apply(Func<FailoverState, FailoverState> move)
+    {
+        lock (_sync)
+        {
+            var (before, held) = (State, _held);
+            if ((State = move(before)) == before)
+            {
+                return Nothing;
+            }
+
+            _held = null;
+            return PauseRule.Decide(State.Phase) switch
+            {
+                PauseOrder.Pause => UntilPausedAsync(_held = Begin()),
+                PauseOrder.Resume when held is not null => Resume(held, null),
+                PauseOrder.ResumeOnThisNode => Resume(
+                    held is not null && before.Term == State.Term ? held : Begin(), new(new PrimaryAddress(self.Host, self.Port))),
+                _ => Nothing,
+            };
+        }
+    }
+
+    private static async Task<string> UntilPausedAsync(PromotionPause pause)
+    {
+        await pause.StandsAsync();
+        return "";
+    }
+
+    private PromotionPause Begin()
+    {
+        var pause = new PromotionPause(contacts, config, time, State.Term, $"agent of {self.Name}");
+        pause.Begin();
+        return pause;
+    }
+
+    private Task<string> Resume(PromotionPause pause, PoolerTarget? target)
+    {
+        var resuming = ResumeAsync();
+        Resuming = resuming;
+        return resuming;
+
+        async Task<string> ResumeAsync()
+        {
+            using var budget = new CancellationTokenSource(config.Failover.ResumeTimeout, time);
+            return await pause.EndAsync(target, budget.Token);
+        }
+    }
+}

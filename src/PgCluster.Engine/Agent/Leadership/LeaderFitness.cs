@@ -1,0 +1,60 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>Keeps the clocks of <see cref="StepAsideRule"/> for this node, and checks that stepping aside would give the cluster a primary.</summary>
+internal sealed class LeaderFitness(NodeContext node)
+{
+    private const int MostDoublings = 10;
+
+    private long? _servingSince;
+    private long? _silentSince;
+    private WalPosition? _standbysHave;
+
+    // How often this node stepped aside since it was last healthy or followed another leader.
+    private int _inVain;
+
+    /// <summary>Takes a round's probe. Returns why another node should lead; null when this one does not lead, or should continue to.</summary>
+    public async Task<string?> JudgeAsync(PostgresStatus server, ClusterState state, CancellationToken cancellationToken)
+    {
+        var healthy = node.IsHealthy(node.Self.Name);
+        var serves = node.Lease.IsHeld && server is { Role: NodeRole.Primary, State: NodeState.Running };
+        var deadline = node.Lease.IsHeld ? StepAsideRule.Deadline(server, node.Config) : null;
+        _servingSince = serves ? _servingSince ?? node.Time.GetTimestamp() : null;
+        _silentSince = deadline is not null ? _silentSince ?? node.Time.GetTimestamp() : null;
+        _inVain = (serves && healthy == true) || (server.Role == NodeRole.Standby && !node.Lease.IsHeld) ? 0 : _inVain;
+        var isUnreachable = _servingSince is { } serving && _inVain == 0
+            && StepAsideRule.IsUnreachable(healthy, node.Time.GetElapsedTime(serving), node.Config.Health);
+        if ((deadline is null && !isUnreachable) || node.Config.Failover.Mode == FailoverMode.Manual || state.IsSuspended)
+        {
+            _standbysHave = null;
+            return null;
+        }
+
+        var reports = await node.Store.GetReportsAsync(cancellationToken);
+        NodeReport[] others = [.. reports.Where(r => r.Name != node.Self.Name)];
+        var why = isUnreachable ? "the observers agree that this node is not healthy" : Overdue(server, deadline!.Value, others);
+        return why is not null && new ElectionBallot(state).AsGuarded().Rehearse(node.Config, others, node.IsHealthy).Winner is not null ? why : null;
+    }
+
+    /// <summary>If no standby takes over after all, the next deadline is twice as long, so that a long recovery still ends.</summary>
+    public void SteppedAside() => _inVain++;
+
+    private string? Overdue(PostgresStatus server, TimeSpan deadline, NodeReport[] others)
+    {
+        // A server whose WAL still reaches the standbys is busy, not hung.
+        var standbysHave = others.Where(r => r.Postgres.Role == NodeRole.Standby).Select(r => WalPosition.Of(r.Postgres)).Max(WalPosition.Order);
+        if (_standbysHave is not null && standbysHave?.IsAheadOf(_standbysHave) == true)
+        {
+            _silentSince = node.Time.GetTimestamp();
+        }
+
+        _standbysHave = standbysHave;
+        deadline *= 1 << Math.Min(_inVain, MostDoublings);
+        return node.Time.GetElapsedTime(_silentSince!.Value) > deadline
+            ? $"PostgreSQL has served no client for {DurationText.Format(deadline)}: {server.Evidence}"
+            : null;
+    }
+}

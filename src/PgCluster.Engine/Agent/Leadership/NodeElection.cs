@@ -1,0 +1,149 @@
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>This node's part in elections: the one that it holds, and its vote in those of every node.</summary>
+internal sealed class NodeElection(NodeContext node, NodeFailsafe failsafe)
+{
+    // The winner needs a moment, and asking for votes again and again would only cost it time.
+    private static readonly TimeSpan BetweenElections = TimeSpan.FromMilliseconds(500);
+
+    // The term of the lost leader for which the history says that no node may take over.
+    private string? _reportedAbout;
+
+    /// <summary>The term of the silent leader whose key was still there at this node's last vote.</summary>
+    public string? VotedAgainst { get; private set; }
+
+    /// <summary>Waits for this node's turn. Returns the ballot; null when no election may be held.</summary>
+    public async Task<ElectionBallot?> OpenAsync(ClusterState state, CancellationToken cancellationToken)
+    {
+        if (ElectionDelay.WaitOf(node.Self.Name, node.LastSaidByLeader?.Postgres) is { Ticks: > 0 } wait)
+        {
+            await Task.Delay(wait, node.Time, cancellationToken);
+            state = await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
+        }
+
+        var hasLeader = state.Leader is { } leader && !IsKilled(leader, state);
+        return hasLeader || state.IsSuspended || state.LastLeader?.MayBeReplacedBy(node.Self.Name) != true
+            ? null
+            : new ElectionBallot(state) { Holder = node.Self.Name, RecordsAreOutdated = node.Records.IsOutdated };
+    }
+
+    /// <summary>Collects the votes. True when this node has won and has all the WAL that it needs.</summary>
+    public async Task<bool> WinsAsync(ElectionBallot ballot, (DateTimeOffset At, long Clock) began, CancellationToken cancellationToken)
+    {
+        var verdict = await ballot.VoteAsync(
+            node.Config, (voter, token) => voter.Name == node.Self.Name ? VoteAsync(token) : node.Peers.Node(voter.Name).VoteAsync(token),
+            null, node.IsHealthy, node.Time, cancellationToken);
+        if (verdict.Winner != node.Self.Name)
+        {
+            var candidates = string.Join("; ", verdict.Candidates.Select(c => $"{c.Node} {string.Join(", ", c.Reasons)}"));
+            NodeLog.Election(node.Logger, verdict.Winner ?? "nobody", verdict.Evidence, candidates);
+            if (verdict.Winner is null)
+            {
+                await ReportNoWinnerAsync(ballot.LastLeader!, verdict, began, cancellationToken);
+            }
+
+            await Task.Delay(BetweenElections, node.Time, cancellationToken);
+            return false;
+        }
+
+        if (verdict.Source is { } source)
+        {
+            // The next round holds another election, in which this node has the most WAL.
+            await new WalFetch(node).RunAsync(source.Name, source.Vote!, cancellationToken);
+            return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>Waits until a silent leader's lease is over. Returns the leader key as the winner must find it; null for absent.</summary>
+    public async Task<StoreEntry?> UntilLeaseIsOverAsync(ElectionBallot ballot, CancellationToken cancellationToken)
+    {
+        if (ballot.State.Leader is not { } silent || node.Silence.UntilOver(silent, ballot.LastLeader, ballot.State.Heartbeat) is not { } left)
+        {
+            return ballot.State[StoreKeys.Leader];
+        }
+
+        // etcd may expire the lease meanwhile, which is as good.
+        await Task.Delay(left, node.Time, cancellationToken);
+        return await node.Store.GetAsync(StoreKeys.Leader, cancellationToken) is null ? null : ballot.State[StoreKeys.Leader];
+    }
+
+    /// <summary>See <see cref="INodeAgent.VoteAsync"/>.</summary>
+    public async Task<NodeReport> VoteAsync(CancellationToken cancellationToken)
+    {
+        using var gate = await node.EnterAsync(cancellationToken);
+        var job = node.Jobs.Current;
+        var probe = node.Server.ProbeAsync(cancellationToken);
+        var read = ClusterState.ReadAsync(node.Store, node.Config, cancellationToken);
+        await Task.WhenAll(probe, read);
+        var (status, state) = (await probe, await read);
+
+        // Read again: during a slow probe the leader may have sent heartbeats.
+        if (state[StoreKeys.Leader] is not null
+            && (state.Leader is not { } leader || !IsKilled(leader, await ClusterState.ReadAsync(node.Store, node.Config, cancellationToken))))
+        {
+            throw Refusal($"there is a leader: {state.Leader?.Node}");
+        }
+
+        if (status is { Role: NodeRole.Standby, State: NodeState.Running } && state.LastLeader is { MayStillRun: true } last)
+        {
+            throw Refusal($"{last.Node} led without a guard, may still run, and this standby streams: it is not taken off for a vote");
+        }
+
+        failsafe.BeginVote();
+        VotedAgainst = state.Leader?.Term;
+        if (job is not null && !job.Info.OnlyStarts())
+        {
+            // A stopped former primary counts as a vote, so no job may attach it to the lost leader afterwards.
+            _ = node.Jobs.CancelAsync(job, new JobCancellation("no node leads, and this node votes"));
+            await node.Jobs.UntilEndedAsync(job, new LeaderTiming(node.Config.Leader.Ttl).StopBudget, cancellationToken);
+            status = await node.Server.ProbeAsync(cancellationToken);
+        }
+
+        node.RefuseUnlessOurs(status);
+        if (status is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming })
+        {
+            await node.Server.Replication.DetachFromUpstreamAsync(cancellationToken);
+            status = await node.Server.ProbeAsync(cancellationToken);
+        }
+
+        node.Status = status;
+        return node.Describe(status);
+    }
+
+    /// <summary>Only standbys hold elections. Where none runs, a node that has none says that no node can take over.</summary>
+    public async Task ReportIfNoStandbyAsync(ClusterState state, CancellationToken cancellationToken)
+    {
+        var began = node.History.Now;
+        if (state.LastLeader is { } lost && _reportedAbout != lost.Term
+            && await node.Store.GetReportsAsync(cancellationToken) is var reports && !reports.Any(r => CommitQuorum.IsStandby(r.Postgres)))
+        {
+            var verdict = new ElectionBallot(state).Rehearse(node.Config, reports, node.IsHealthy);
+            await ReportNoWinnerAsync(lost, verdict, began, cancellationToken);
+        }
+    }
+
+    private PgClusterException Refusal(string why) => new(Reason.PlanStale, why) { Target = node.Self.Name };
+
+    /// <summary>True when the leader has been silent for so long that its guard has killed its server.</summary>
+    private bool IsKilled(LeaderRecord leader, ClusterState state) =>
+        node.Silence.UntilKilled(leader, state.LastLeader, state.Heartbeat) == TimeSpan.Zero;
+
+    /// <summary>Records once for each loss that no node may take over; not after the first elections, which may have been too early.</summary>
+    private async Task ReportNoWinnerAsync(
+        LastLeader lost, ElectionVerdict verdict, (DateTimeOffset At, long Clock) began, CancellationToken cancellationToken)
+    {
+        if (_reportedAbout != lost.Term && node.OthersHadTheirChance)
+        {
+            var why = $"nobody leads since {lost.Left ?? $"the lease of {lost.Node} ended"}, and nobody may take over: {verdict.Evidence}";
+            var report = node.History.Describe("election", why, lost.Node, verdict, began);
+            await OperationHistory.AddOnceAsync(node.Store, report, lost.Term, cancellationToken);
+            _reportedAbout = lost.Term;
+        }
+    }
+}

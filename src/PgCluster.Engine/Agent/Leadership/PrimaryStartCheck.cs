@@ -1,0 +1,89 @@
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>Gathers the facts for <see cref="PrimaryStartRule"/>, and reports an objection in the log, the history and the node's state.</summary>
+internal sealed class PrimaryStartCheck(NodeContext node, IDataDirectory directory)
+{
+    private static readonly TimeSpan BetweenQuestions = TimeSpan.FromMilliseconds(200);
+
+    private string? _logged;
+
+    /// <summary>Compares the stopped server with the record and with the reports in the store. Returns the objection, or null.</summary>
+    public async Task<string?> CompareWithStoreAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken) =>
+        Compare(server, last, await node.Store.GetReportsAsync(cancellationToken));
+
+    /// <summary>
+    /// Compares the stopped server with what the other agents answer, and returns the objection or null. After a power cut they start
+    /// one after another. Commits that wait for a standby cannot succeed before the first one runs, so that wait may be long. The
+    /// others then get a few seconds: a node that stays away must not keep the primary down.
+    /// </summary>
+    public async Task<string?> CompareWithPeersAsync(PostgresStatus server, LastLeader? last, CancellationToken cancellationToken)
+    {
+        var brief = CrashRule.ChanceForOthers(node.Config);
+        var commitsWait = await node.Store.GetSynchronousAsync(cancellationToken) is { Count: > 0 };
+        using var limit = new TimeLimit(commitsWait ? node.Config.Failover.FollowTimeout : brief, node.Time, cancellationToken);
+        var reports = await Task.WhenAll(node.Config.Nodes.Where(n => n.Name != node.Self.Name).Select(async n =>
+        {
+            var report = await AskAsync(n.Name, limit.Token);
+            if (CommitQuorum.IsStandby(report?.Postgres))
+            {
+                limit.Restart(brief);
+            }
+
+            return report;
+        }));
+        cancellationToken.ThrowIfCancellationRequested();
+        NodeReport[] answers = [.. reports.OfType<NodeReport>()];
+        var isOutdated = node.Records.IsOutdated || answers.Any(r => r.RecordsAreOutdated == true);
+        return Compare(server, last, answers, isOutdated ? PrimaryStartRule.Unheard(node.Self.Name, node.Config, answers) : null);
+    }
+
+    /// <summary>The node's report once it states all of its WAL, else its latest one when the token ends; null when it never answered.</summary>
+    private async Task<NodeReport?> AskAsync(string name, CancellationToken cancellationToken)
+    {
+        NodeReport? report = null;
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            try
+            {
+                report = await node.Peers.Node(name).GetStatusAsync(cancellationToken);
+
+                // A standby that is down, starting or slow to answer reports only its last restartpoint.
+                if (report.Postgres is not { Role: NodeRole.Standby, Restoring: false } || CommitQuorum.IsStandby(report.Postgres))
+                {
+                    break;
+                }
+            }
+            catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+            {
+                // Its agent may be starting.
+            }
+
+            await Task.Delay(BetweenQuestions, node.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return report;
+    }
+
+    private string? Compare(PostgresStatus server, LastLeader? last, IEnumerable<NodeReport> others, string? doubt = null)
+    {
+        var lack = PrimaryStartRule.Objection(node.Self.Name, server, last, others, lsn => directory.WalReaches(server.Timeline, lsn));
+        if ((lack ?? doubt) is not { } objection)
+        {
+            return _logged = null;
+        }
+
+        var why = node.LastFailure = $"{node.Self.Name} does not start as the primary, because {objection}. "
+            + "It rejoins as a standby when another node leads; if none is elected, use Invoke-PgFailover -Force";
+        if (Interlocked.Exchange(ref _logged, objection) != objection)
+        {
+            NodeLog.StartRefused(node.Logger, why);
+        }
+
+        node.History.AddOnce(node.History.Describe(OperationKinds.Recover, why, node.History.Now) with { Outcome = OperationOutcome.NeedsOperator }, $"{server.Lsn}");
+        return objection;
+    }
+}

@@ -1,0 +1,126 @@
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>Hands each <see cref="NodeAction"/> to the class that does it, and then does what is due in every round.</summary>
+/// <param name="stopping">Cancelled when the agent is disposed. An election outlives the main loop until then.</param>
+internal sealed class NodeActions(
+    NodeContext node, AutomaticFailover failover, NodeLeader leader, NodeStepDown stepDown, PrimaryRecovery recovery, ServerStart start,
+    NodeRejoin rejoin, NodeElection election, LeaderFitness fitness, NodeCommands commands, CancellationToken stopping)
+{
+    private readonly NodeSlots _slots = new(node);
+    private readonly NodeAdvice _advice = new(node);
+
+    // Until pause_expiry a pause of the redirect's client may still be held.
+    private readonly RedirectSettler _redirects =
+        new(node.Server, node.Store, node.Config.Failover.PauseExpiry, node.Time, node.Logger, node.Config.Nodes);
+
+    /// <param name="state">The store as this round has read it.</param>
+    public async Task RunAsync(NodeAction action, NodeSituation situation, ClusterState state, CancellationToken cancellationToken)
+    {
+        var server = situation.Server;
+        await ActAsync(action, situation, state, cancellationToken);
+
+        // Taking the leadership has put a new policy on record: the next round, which comes at once, reads it.
+        if (action != NodeAction.Lead && server is { Role: NodeRole.Primary, State: NodeState.Running }
+            && situation.PublishedNode == node.Self.Name && node.Lease.IsHeld)
+        {
+            failover.OnPrimaryServes(server);
+            await leader.SpeakAsync(server, state.Synchronous, cancellationToken);
+            await _redirects.ReconcileAsync(state, cancellationToken);
+            await _slots.ReconcileAsync(server, null, cancellationToken);
+        }
+        else if (action == NodeAction.Follow)
+        {
+            await _slots.ReconcileAsync(server, situation.LeaderSlots, cancellationToken);
+        }
+    }
+
+    private async Task ActAsync(NodeAction action, NodeSituation situation, ClusterState state, CancellationToken cancellationToken)
+    {
+        switch (action)
+        {
+            case NodeAction.Start:
+                start.AsStandby(cancellationToken);
+                break;
+            case NodeAction.StartRestore:
+                start.AsPrimary(null, cancellationToken);
+                break;
+            case NodeAction.CancelJob:
+                _ = node.Jobs.CancelAsync(NodeRule.WhyJobIsObsolete(situation)!);
+                break;
+            case NodeAction.Lead:
+                await leader.LeadRunningAsync(situation, cancellationToken);
+                break;
+            case NodeAction.LeadAgain:
+                await recovery.LeadAgainAsync(situation, cancellationToken);
+                break;
+            case NodeAction.Publish:
+                await leader.PublishAsync(situation.Server, cancellationToken);
+                node.Wake();
+                break;
+            case NodeAction.Follow:
+                await rejoin.FollowAsync(situation, cancellationToken);
+                break;
+            case NodeAction.Rejoin:
+                await rejoin.BeginAsync(situation, cancellationToken);
+                break;
+            case NodeAction.Recover:
+                await failover.RecoverAsync(situation, cancellationToken);
+                break;
+            case NodeAction.StepAside:
+                fitness.SteppedAside();
+                await failover.StepAsideAsync(situation);
+                break;
+            case NodeAction.Elect:
+                failover.BeginElection(state, stopping);
+                break;
+            case NodeAction.FinishTakeover:
+                await failover.FinishAsync(situation, cancellationToken);
+                break;
+            case NodeAction.Advise:
+                await _advice.GiveAsync(situation, cancellationToken);
+                break;
+            case NodeAction.ReleaseLeadership:
+                var why = situation.Server.Role == NodeRole.Standby ? "PostgreSQL runs as a standby" : "PostgreSQL was stopped";
+                await node.Lease.ReleaseAsync(why, cancellationToken);
+                break;
+            case NodeAction.Fence:
+                NodeLog.Fencing(node.Logger, situation.Leader?.Node ?? situation.LastLeader?.Node ?? situation.Decision!.Target);
+                await stepDown.RunAsync("another node leads");
+                break;
+            case NodeAction.StopDeposed:
+                await stepDown.RunAsync("another program started PostgreSQL after this node had lost the leadership");
+                break;
+            case NodeAction.FenceOutdated:
+                node.HasRewrittenWal = true;
+                await stepDown.RunAsync(
+                    $"PostgreSQL runs at {WalPosition.Of(situation.Server)}, and had flushed up to {situation.LastLeader!.Flushed} before: "
+                    + "its data directory has gone back in time");
+                break;
+            case NodeAction.Abandon:
+                var abandoned = await DecisionLog.DecideAsync(node.Store, situation.Decision!.Id, DecisionState.Abandoned, 0, [], cancellationToken);
+                NodeLog.Settled(node.Logger, abandoned.Id, abandoned.State, NodeAction.None);
+                break;
+            case NodeAction.Settle:
+                commands.ArmReturnTimer(situation.Decision!.Id, null, node.Config.Failover.PauseExpiry);
+                break;
+            case NodeAction.LeaveAlone:
+                node.LogOnce(NodeLog.ForeignServer, node.Describe(situation.Server).Postgres.Evidence);
+
+                // Nor may the guard end it, and a node of this cluster can lead.
+                await node.Lease.ReleaseAsync("its server is of another cluster", cancellationToken);
+                break;
+            case NodeAction.Wait:
+                node.LogOnce(NodeLog.Waiting, node.WaitsFor!);
+                break;
+            case NodeAction.None when situation.AwaitsLastLeader:
+                node.LogOnce(NodeLog.AwaitsLastLeader, situation.LastLeader!.Node);
+                break;
+            case NodeAction.None when situation.IsLeftWithoutLeader:
+                await election.ReportIfNoStandbyAsync(state, cancellationToken);
+                break;
+        }
+    }
+}

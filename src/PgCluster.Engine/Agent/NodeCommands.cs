@@ -1,0 +1,405 @@
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>What an agent does for others: answers, votes, and the commands of whoever holds the cluster's lock.</summary>
+internal sealed class NodeCommands : AgentCommands, INodeAgent
+{
+    private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
+
+    private readonly NodeContext _node;
+    private readonly NodeLeader _leader;
+    private readonly ServerStart _start;
+    private readonly NodeElection _election;
+    private readonly NodePromotion _promotion;
+    private readonly NodeFailsafe _failsafe;
+    private readonly NodeRejoin _rejoin;
+    private readonly RoleLoop _roles;
+    private readonly CancellationToken _stopping;
+    private Task _returnTimer = Task.CompletedTask;
+
+    internal NodeCommands(
+        NodeContext node, NodeLeader leader, ServerStart start, NodeElection election, NodePromotion promotion, NodeFailsafe failsafe,
+        NodeRejoin rejoin, RoleLoop roles, CancellationToken stopping)
+        : base(node) => (_node, _leader, _start, _election, _promotion, _failsafe, _rejoin, _roles, _stopping) =
+            (node, leader, start, election, promotion, failsafe, rejoin, roles, stopping);
+
+    /// <summary>What still watches over a server that an operation stopped.</summary>
+    internal Task ReturnTimer => _returnTimer;
+
+    /// <summary>Until no operation has this server stopped: one that has, and is forgotten, is settled first. Whatever has been settled since is not waited for.</summary>
+    internal async Task UntilSettledAsync()
+    {
+        while (_node.Intent.StoppedFor is not null && !_returnTimer.IsCompleted)
+        {
+            await Task.WhenAny(_returnTimer, Task.Delay(BetweenLooks, _node.Time));
+        }
+    }
+
+    public override async Task<NodeReport> GetStatusAsync(CancellationToken cancellationToken) => _node.Describe(await _node.ProbeAsync(cancellationToken));
+
+    public async Task<PostgresShutdown> StopPrimaryAsync(OperationToken operation, string target, TimeSpan expiry, CancellationToken cancellationToken)
+    {
+        using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
+        var probe = _node.Server.ProbeAsync(cancellationToken);
+        await Task.WhenAll(VerifyAsync(operation, cancellationToken), probe);
+        var status = await probe;
+        if (status is not { Role: NodeRole.Primary, State: NodeState.Running })
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{Name} is {status.Role} and {status.State}") { Target = Name };
+        }
+
+        // A fast shutdown waits only for the standbys that are connected: without this look a target that has just left would be found out
+        // after the primary is down, while clients wait.
+        if (status.Standbys.FirstOrDefault(s => s.Name == target) is not { State: "streaming" })
+        {
+            throw new PgClusterException(Reason.NoEligibleCandidate, $"{target} does not stream from {Name} any more") { Target = target };
+        }
+
+        var successor = status.Archive is null ? null : await _node.ReportOfAsync(target, cancellationToken);
+        var mode = ArchiveRule.StopFor(status, successor?.Postgres, status.Standbys.All(s => _node.Config.Nodes.Any(n => n.Name == s.Name)));
+        NodeLog.Stopping(_node.Logger, operation.Id, target, expiry.TotalSeconds);
+        ArmReturnTimer(operation.Id, status.PostmasterPid, expiry);
+
+        var shutdown = await _node.Server.Process.StopAsync(mode, cancellationToken);
+        await _node.MarkDeposedAsync();
+
+        // The leadership stays with this node until the target takes it over: nobody else is to be elected meanwhile.
+        if (shutdown.Clean && !await _node.Lease.YieldAsync(operation.Id, cancellationToken))
+        {
+            throw new PgClusterException(Reason.LockLost, $"{Name} does not lead any more") { Target = Name };
+        }
+
+        return shutdown;
+    }
+
+    /// <summary>See <see cref="INodeAgent.RestartPrimaryAsync"/>. The lock need not be held: an operation that lost it has to be undone too.</summary>
+    public async Task RestartPrimaryAsync(OperationToken operation, CancellationToken cancellationToken)
+    {
+        (NodeAction Action, RunningJob Job) settling;
+        using (await _node.Jobs.EnterIdleAsync(cancellationToken))
+        {
+            settling = await BeginSettleAsync(operation.Id, cancellationToken);
+        }
+
+        await settling.Job.CompleteAsync();
+        if (settling.Action != NodeAction.Start)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"operation {operation.Id} was decided for its target: {Name} replicates from it") { Target = Name };
+        }
+    }
+
+    public Task<NodeReport> VoteAsync(CancellationToken cancellationToken) => _election.VoteAsync(cancellationToken);
+
+    public Task VouchAsync(string leader, string term, bool storeIsFull, CancellationToken cancellationToken)
+    {
+        _failsafe.Vouch(leader, term, storeIsFull);
+        return Task.CompletedTask;
+    }
+
+    public async Task<Promotion> PromoteAsync(OperationToken operation, CancellationToken cancellationToken)
+    {
+        using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
+
+        // A look that the server did not answer in time says nothing of its timeline, and the leader's record would carry a wrong one.
+        var before = _node.Status is { Role: NodeRole.Standby, State: NodeState.Running, Timeline: > 0 } seen ? seen : await _node.Server.ProbeAsync(cancellationToken);
+        _node.RefuseUnlessOurs(before);
+        var decided = await _promotion.DecideForSelfAsync(operation, before, cancellationToken);
+        return await _promotion.PromoteAndPublishAsync(decided, before);
+    }
+
+    public async Task FollowAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken)
+    {
+        upstream = _node.Known(upstream);
+        int timeline;
+        using (await _node.Jobs.EnterIdleAsync(cancellationToken))
+        {
+            await VerifyAsync(operation, cancellationToken);
+            timeline = await TimelineOfAsync(operation, upstream, cancellationToken);
+            if (_node.Intent.StoppedFor is not null)
+            {
+                await FinishStopAsync(cancellationToken);
+            }
+
+            // Not with the caller's token: one that dies now must not leave a server behind that is a standby on disk and down. Until this is done
+            // the return timer stays armed.
+            using var budget = new CancellationTokenSource(_node.Config.Failover.FollowTimeout, _node.Time);
+            await _node.Server.Replication.FollowAsync(await WithSlotAsync(upstream, budget.Token), budget.Token);
+            _node.Intend(i => i.Settle());
+            await _node.Lease.ReleaseAsync($"it replicates from {upstream.Name}", cancellationToken);
+        }
+
+        await UntilStreamingAsync(upstream, timeline, cancellationToken);
+    }
+
+    public async Task<NodeSurvey> SurveyAsync(IReadOnlyList<UpstreamAddress> others, CancellationToken cancellationToken) =>
+        await _node.Server.Setup.SurveyAsync([.. others.Select(o => _node.Known(o))], cancellationToken) with { AgentVersion = _node.Version };
+
+    public async Task AdoptAsync(OperationToken operation, string systemIdentifier, UpstreamAddress upstream, CancellationToken cancellationToken)
+    {
+        upstream = _node.Known(upstream);
+        using (await _node.Jobs.EnterIdleAsync(cancellationToken))
+        {
+            await VerifyLockAsync(operation, cancellationToken);
+            var status = await _node.Server.ProbeAsync(cancellationToken);
+            if (status.SystemIdentifier != systemIdentifier)
+            {
+                throw new PgClusterException(Reason.ForeignServer, $"the server of {Name} is of database system {status.SystemIdentifier}, not {systemIdentifier}") { Target = Name };
+            }
+
+            if (status is not { Role: NodeRole.Standby, State: NodeState.Running })
+            {
+                throw new PgClusterException(Reason.PlanStale, $"{Name} is {status.Role} and {status.State}: {status.Evidence}") { Target = Name };
+            }
+
+            await _node.Server.Replication.FollowAsync(upstream, cancellationToken);
+        }
+
+        await UntilStreamingAsync(upstream, 0, cancellationToken);
+    }
+
+    public async Task<string> MakeServerAsync(OperationToken operation, string locale, string encoding, CancellationToken cancellationToken)
+    {
+        using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
+        await VerifyLockAsync(operation, cancellationToken);
+        await RefuseIfKnownAsync(cancellationToken);
+        return await _node.Server.Setup.MakeNewAsync(NewServerOrder.For(_node.Config, _node.Self, operation.Id, locale, encoding), cancellationToken);
+    }
+
+    public async Task BeginServerAsync(OperationToken operation, CancellationToken cancellationToken)
+    {
+        using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
+        await VerifyLockAsync(operation, cancellationToken);
+        await RefuseIfKnownAsync(cancellationToken);
+        await _node.Server.Setup.PlaceNewAsync(operation.Id, cancellationToken);
+
+        // It is down because nobody has started it yet, not because a person wants it so.
+        _node.Intend(i => i.Stop());
+        _node.Wake();
+    }
+
+    public async Task<bool> DiscardServerAsync(OperationToken operation, CancellationToken cancellationToken)
+    {
+        using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
+        return await _node.Server.Setup.DiscardNewAsync(operation.Id, cancellationToken);
+    }
+
+    /// <summary>Only a cluster that nobody has ever led can be made.</summary>
+    private async Task RefuseIfKnownAsync(CancellationToken cancellationToken)
+    {
+        var state = await ClusterState.ReadAsync(_node.Store, _node.Config, cancellationToken);
+        if ((state[StoreKeys.Cluster] ?? state[StoreKeys.Leader] ?? state[StoreKeys.LastLeader]) is { } found)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{_node.Config.Name} exists already: {found.Key} is in etcd") { Target = Name };
+        }
+    }
+
+    private async Task UntilStreamingAsync(UpstreamAddress upstream, int timeline, CancellationToken cancellationToken)
+    {
+        var wanted = NodeContext.TextOf(upstream);
+        while (true)
+        {
+            _node.Status = await _node.Server.ProbeAsync(cancellationToken);
+            if (_node.Status is { State: NodeState.Running, Role: NodeRole.Standby } && _node.Status.UpstreamAddress == wanted && _node.Status.Timeline >= timeline)
+            {
+                _node.Wake();
+                return;
+            }
+
+            if (_node.Status.State is NodeState.Stopped or NodeState.Crashed)
+            {
+                throw new PgClusterException(Reason.PostgresUnavailable, $"{Name} went down again as a standby of {upstream.Name}: {_node.Status.Evidence}") { Target = Name };
+            }
+
+            await Task.Delay(TimeSpan.FromMilliseconds(10), _node.Time, cancellationToken);
+        }
+    }
+
+    public override Task<RejoinInspection> InspectRejoinAsync(UpstreamAddress upstream, CancellationToken cancellationToken) =>
+        _rejoin.InspectAsync(_node.Known(upstream), cancellationToken);
+
+    public override async Task<RejoinOutcome> RejoinAsync(OperationToken operation, UpstreamAddress upstream, RejoinOrder order, CancellationToken cancellationToken)
+    {
+        Task<RejoinOutcome> job;
+        using (await _node.Jobs.EnterIdleAsync(cancellationToken))
+        {
+            await VerifyLockAsync(operation, cancellationToken);
+
+            // Only a copy that a person has asked for may take the place of what is not this cluster's.
+            if (order.Request != RepairMethod.Clone)
+            {
+                _node.RefuseUnlessOurs(_node.Status);
+            }
+
+            job = await _rejoin.BeginAsync(await WithSlotAsync(_node.Known(upstream), cancellationToken), order, cancellationToken);
+        }
+
+        return await job;
+    }
+
+    public async Task RestartServerAsync(OperationToken operation, CancellationToken cancellationToken)
+    {
+        var job = await BeginRestartAsync(operation, cancellationToken);
+        var timeout = _node.Config.Failover.RestartTimeout;
+        await Task.WhenAny(job.Ended.WaitAsync(timeout, _node.Time, CancellationToken.None));
+        var failure = job.Ended.IsCompleted
+            ? (await job.Ended)?.Message
+            : $"PostgreSQL is still starting after {DurationText.Format(timeout)} (failover.restart_timeout)";
+        if (failure is not null)
+        {
+            throw new PgClusterException(Reason.PostgresUnavailable, $"{Name} did not come back: {failure}") { Target = Name };
+        }
+
+        _node.Status = await _node.Server.ProbeAsync(CancellationToken.None);
+    }
+
+    private async Task<RunningJob> BeginRestartAsync(OperationToken operation, CancellationToken cancellationToken)
+    {
+        using var gate = await _node.Jobs.EnterIdleAsync(cancellationToken);
+        await VerifyAsync(operation, cancellationToken);
+        var status = await _node.Server.ProbeAsync(cancellationToken);
+        var isPrimary = status.Role == NodeRole.Primary;
+        if (status.State is not (NodeState.Running or NodeState.NotStreaming) || (isPrimary && !_node.Lease.IsHeld))
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{Name} is {status.Role} and {status.State}{(isPrimary ? ", and does not lead" : "")}: {status.Evidence}") { Target = Name };
+        }
+
+        // From here on without the caller's token: a server that was told to stop has to be started again.
+        await _node.Jobs.CancelAsync("an operator restarts the server");
+        NodeLog.Restarting(_node.Logger, operation.Id, status.Role);
+        _node.Intend(i => i.Restart(status.PostmasterPid));
+        await FastShutdown.OrImmediateAsync(_node, _node.Config.Failover.MigrateTimeout);
+        return isPrimary ? _leader.ComeBack() : _start.AsStandby(CancellationToken.None);
+    }
+
+    public Task CancelJobAsync(string id, string actor, CancellationToken cancellationToken) =>
+        _node.Jobs.CancelForOperatorAsync(id, actor, cancellationToken);
+
+    public Task<RolePlan> AdjustRolesAsync(RoleAdjustmentRequest request, CancellationToken cancellationToken) =>
+        _roles.AdjustAsync(request, cancellationToken);
+
+    internal void ArmReturnTimer(string operationId, int? postmaster, TimeSpan expiry)
+    {
+        _node.Intend(i => i.StopFor(operationId, postmaster));
+        _returnTimer = Task.Run(() => ReturnAfterAsync(operationId, expiry, _stopping), CancellationToken.None);
+    }
+
+    /// <summary>Brings the server back when the operation that stopped it was forgotten. Carries the operation's id: a later one is none of its business.</summary>
+    private async Task ReturnAfterAsync(string operationId, TimeSpan expiry, CancellationToken cancellationToken)
+    {
+        await Task.Delay(expiry, _node.Time, cancellationToken);
+        while (_node.Intent.StoppedFor == operationId)
+        {
+            try
+            {
+                RunningJob job;
+                using (await _node.Jobs.EnterIdleAsync(cancellationToken))
+                {
+                    if (_node.Intent.StoppedFor != operationId)
+                    {
+                        return;
+                    }
+
+                    NodeLog.Expired(_node.Logger, operationId);
+                    (_, job) = await BeginSettleAsync(operationId, cancellationToken);
+                }
+
+                await job.CompleteAsync();
+            }
+            catch (PgClusterException e) when (e.Reason == Reason.PlanStale)
+            {
+                // A later operation has begun: what to do with a server that is down is decided as when the agent starts.
+                _node.Intend(i => i.GiveUp(operationId));
+                _node.Wake();
+            }
+            catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+            {
+                // The leadership ended while the server was being started: the next try decides anew.
+                await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken);
+            }
+            catch (PgClusterException e)
+            {
+                _node.LogFailure(e);
+                await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken);
+            }
+#pragma warning disable CA1031 // A full disk, say: as long as nobody settles the operation, this agent does nothing but report.
+            catch (Exception e) when (!cancellationToken.IsCancellationRequested)
+#pragma warning restore CA1031
+            {
+                NodeLog.Defect(_node.Logger, e);
+                await Task.Delay(_node.Config.Agent.KeyRetryInterval, _node.Time, cancellationToken);
+            }
+        }
+    }
+
+    /// <summary>Settles an operation that stopped this server: abandoned, it starts as the primary it was; decided for the target, it follows.</summary>
+    private async Task<(NodeAction Action, RunningJob Job)> BeginSettleAsync(string operationId, CancellationToken cancellationToken)
+    {
+        var decision = await DecisionLog.DecideAsync(_node.Store, operationId, DecisionState.Abandoned, 0, [], cancellationToken);
+        var action = decision.State == DecisionState.Promoted && decision.Target != Name ? NodeAction.Follow : NodeAction.Start;
+        NodeLog.Settled(_node.Logger, operationId, decision.State, action);
+        var status = await FinishStopAsync(cancellationToken);
+        if (action == NodeAction.Start)
+        {
+            // It still leads, or does so again; and says that it does not yield any more, so that the operation's target cannot take over.
+            if (!(_node.Lease.IsHeld && await _node.Lease.YieldAsync(null, cancellationToken)) && !await _leader.LeadAsync(status, cancellationToken))
+            {
+                throw new PgClusterException(Reason.PlanStale, $"operation {operationId} was abandoned, but {Name} does not lead any more") { Target = Name };
+            }
+
+            return (action, Begin(null, _node.Server.Process.StartAsync, _node.Lease.Token));
+        }
+
+        return (action, Begin(decision.Target, FollowTargetAsync, cancellationToken));
+
+        async Task FollowTargetAsync(CancellationToken token)
+        {
+            await _node.Server.Replication.FollowAsync(await WithSlotAsync(_node.UpstreamOf(decision.Target), token), token);
+            await _node.Lease.ReleaseAsync($"it replicates from {decision.Target}", token);
+        }
+
+        RunningJob Begin(string? upstream, Func<CancellationToken, Task> start, CancellationToken limit) =>
+            _node.Jobs.Start(JobKinds.Start, upstream, async (_, token) =>
+            {
+                await start(token);
+                _node.Intend(i => i.Settle());
+            }, limit);
+    }
+
+    /// <summary>An operation does not wait for the end of the postmaster that it stops, and that one never accepts connections again. Returns the server as it was found.</summary>
+    private async Task<PostgresStatus> FinishStopAsync(CancellationToken cancellationToken)
+    {
+        var status = await _node.Server.ProbeAsync(cancellationToken);
+
+        // No round stops a deposed server that another program has started while an operation has it.
+        if (status.PostmasterPid != 0 && (status.Deposed || status.PostmasterPid == _node.Intent.EndsOnCommand))
+        {
+            await FastShutdown.OrImmediateAsync(_node, new LeaderTiming(_node.Config.Leader.Ttl).StopBudget);
+        }
+
+        return status;
+    }
+
+    private async Task<UpstreamAddress> WithSlotAsync(UpstreamAddress upstream, CancellationToken cancellationToken)
+    {
+        var status = _node.Status ?? await _node.Server.ProbeAsync(cancellationToken);
+        var slots = (await _node.ReportOfAsync(upstream.Name, cancellationToken))?.Postgres.Slots ?? [];
+        return upstream with { Slot = SlotRule.ToStreamThrough(_node.Config, Name, status, slots) };
+    }
+
+    /// <summary>
+    /// The timeline a standby of <paramref name="upstream"/> has to reach; 0 when it was not promoted by this operation. A standby streams the old
+    /// timeline to its end first and disconnects there, so one that streams at all has not arrived yet.
+    /// </summary>
+    private async Task<int> TimelineOfAsync(OperationToken operation, UpstreamAddress upstream, CancellationToken cancellationToken) =>
+        await _node.Store.GetOperationAsync(cancellationToken) is { State: DecisionState.Promoted } decision
+            && decision.Id == operation.Id && decision.Target == upstream.Name ? decision.Timeline : 0;
+
+    private protected override async Task VerifyAsync(OperationToken operation, CancellationToken cancellationToken)
+    {
+        await VerifyLockAsync(operation, cancellationToken);
+        _node.RefuseUnlessOurs(_node.Status);
+    }
+}

@@ -1,0 +1,159 @@
+using System.Globalization;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>
+/// Runs a node's long work outside the main loop and the gate, one job at a time. Only the holder of the gate starts a job, so a round
+/// or a command that finds none has the server to itself.
+/// </summary>
+internal sealed class NodeJobs(NodeContext node)
+{
+    // Long enough for the rewind or the start of a small server, and shorter than the timeouts of operations.
+    private static readonly TimeSpan CommandPatience = TimeSpan.FromSeconds(10);
+
+    private volatile RunningJob? _current;
+    private long _lastId;
+
+    /// <summary>The job that runs; null when there is none.</summary>
+    public RunningJob? Current => _current;
+
+    /// <summary>Starts a job and returns at once. Its error is logged and becomes part of the node's state.</summary>
+    /// <param name="kind">One of <see cref="JobKinds"/>.</param>
+    /// <param name="upstream">See <see cref="NodeJob.Upstream"/>. The main loop cancels the job when another node leads.</param>
+    /// <param name="work">The work. Its token is cancelled with the job, and with <paramref name="cancellationToken"/>.</param>
+    /// <param name="admitsCommands">See <see cref="RunningJob.AdmitsCommands"/>.</param>
+    public RunningJob Start(
+        string kind, string? upstream, Func<RunningJob, CancellationToken, Task> work, CancellationToken cancellationToken,
+        bool admitsCommands = false)
+    {
+        if (_current is { } other)
+        {
+            throw Busy(other);
+        }
+
+        // From the clock, so that an id does not repeat after a restart of the agent.
+        var now = node.Time.GetUtcNow();
+        _lastId = Math.Max(_lastId + 1, now.ToUnixTimeSeconds());
+        var info = new NodeJob { Id = _lastId.ToString(CultureInfo.InvariantCulture), Kind = kind, StartedAt = now, Upstream = upstream };
+        var job = _current = new RunningJob(info) { AdmitsCommands = admitsCommands };
+        _ = RunAsync(job, work, cancellationToken);
+        return job;
+    }
+
+    /// <summary>
+    /// Records that a job has started the server, unless the agent has cancelled the job. A step-down cancels it and then stops the
+    /// server, which must not look like an operator's stop.
+    /// </summary>
+    public void NoteStarted(RunningJob job) => node.Intend(i => job.Cancellation is { ByOperator: false } ? i : i.Started());
+
+    /// <summary>Cancels the job that runs, if there is one. The task completes when no job runs, and never fails.</summary>
+    public Task CancelAsync(string why) => _current is { } job ? CancelAsync(job, new JobCancellation(why)) : Task.CompletedTask;
+
+    /// <summary>Cancels one job. The task completes when it has ended, and never fails.</summary>
+    public Task CancelAsync(RunningJob job, JobCancellation cancellation)
+    {
+        if (job.Cancel(cancellation))
+        {
+            NodeLog.CancellingJob(node.Logger, job.Info, cancellation.Why);
+        }
+
+        return job.Ended;
+    }
+
+    /// <summary>See <see cref="INodeAgent.CancelJobAsync"/>.</summary>
+    public async Task CancelForOperatorAsync(string id, string actor, CancellationToken cancellationToken)
+    {
+        var name = node.Self.Name;
+        if (_current is not { } job || job.Info.Id != id)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"job {id} does not run on {name}. It may have ended") { Target = name };
+        }
+
+        try
+        {
+            await CancelAsync(job, new($"{actor} asked for it", ByOperator: true)).WaitAsync(CommandPatience, node.Time, cancellationToken);
+        }
+        catch (TimeoutException)
+        {
+            throw new PgClusterException(Reason.StepTimeout, $"job {id} of {name} is cancelled, but is still cleaning up") { Target = name };
+        }
+    }
+
+    /// <summary>Enters the gate for a command that changes the server, when no job is in its way. The gate stays free meanwhile.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: a job is still running.</exception>
+    public async Task<IDisposable> EnterIdleAsync(CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            var gate = await node.EnterAsync(cancellationToken);
+            if (_current is not { AdmitsCommands: false } job)
+            {
+                return gate;
+            }
+
+            gate.Dispose();
+            await UntilEndedAsync(job, CommandPatience, cancellationToken);
+        }
+    }
+
+    /// <exception cref="PgClusterException"><see cref="Reason.LockHeld"/>: the job is still running.</exception>
+    public async Task UntilEndedAsync(RunningJob job, TimeSpan patience, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await job.Ended.WaitAsync(patience, node.Time, cancellationToken);
+        }
+        catch (TimeoutException)
+        {
+            throw Busy(job);
+        }
+    }
+
+    private PgClusterException Busy(RunningJob job) =>
+        new(Reason.LockHeld, $"{node.Self.Name} is busy with a {job.Info}. Wait until the job has ended, or cancel it with Stop-PgClusterJob")
+        {
+            Target = node.Self.Name,
+        };
+
+    private async Task RunAsync(RunningJob job, Func<RunningJob, CancellationToken, Task> work, CancellationToken cancellationToken)
+    {
+        Exception? error = null;
+        try
+        {
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(job.Token, cancellationToken);
+            await work(job, either.Token);
+        }
+        catch (OperationCanceledException e)
+        {
+            var name = node.Self.Name;
+            error = job.Cancellation is not { } cause ? e : new PgClusterException(
+                cause.ByOperator ? Reason.Cancelled : Reason.PlanStale, $"the {job.Info} of {name} was cancelled: {cause.Why}", e)
+            {
+                Target = name,
+            };
+        }
+        catch (PgClusterException e)
+        {
+            node.Failed(e);
+            error = e;
+        }
+#pragma warning disable CA1031 // No error may leave the node with a job that never ends.
+        catch (Exception e)
+#pragma warning restore CA1031
+        {
+            node.LogDefect(e);
+            error = e;
+        }
+
+        _current = null;
+        job.End(error);
+
+        // After a failure the next regular round retries: a job that fails at once would otherwise keep the loop spinning.
+        if (error is null || job.Cancellation is not null)
+        {
+            node.Wake();
+        }
+    }
+}

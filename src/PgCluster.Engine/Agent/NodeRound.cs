@@ -1,0 +1,158 @@
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>One round of the main loop: probe, report, read etcd, ask <see cref="NodeRule"/>, act.</summary>
+internal sealed class NodeRound(
+    NodeContext node, SituationTracker tracker, NodeActions actions, AutomaticFailover failover, LeaderWatch watch, ServerStart start)
+{
+    // standby.signal is written once for each stop: an operator who removes it, to run pg_rewind by hand, is not overruled.
+    private bool _isMarkedDeposed;
+    private volatile bool _hasActed;
+
+    /// <summary>True once a round has decided and acted.</summary>
+    public bool HasActed => _hasActed;
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        var began = node.Intent;
+        if (await TryAsync(began.Starting, cancellationToken))
+        {
+            node.Intend(i => i.CompleteRound(began));
+            await node.History.WriteAsync(cancellationToken);
+        }
+    }
+
+    /// <summary>True when the round was complete: the store answered, and the cluster is under management.</summary>
+    private async Task<bool> TryAsync(bool starting, CancellationToken cancellationToken)
+    {
+        using var gate = await node.EnterAsync(cancellationToken);
+
+        // Before the probe: a job may end during the round, and the probe would then show its work half done.
+        var job = node.Jobs.Current?.Info;
+        var hasReported = false;
+        try
+        {
+            if (watch.TakeLeaderLeft() && await TryElectAsync(job, cancellationToken))
+            {
+                return false;
+            }
+
+            var status = await ProbeAsync(starting, job, cancellationToken);
+            if (node.Intent.StoppedFor is not null && job?.Upstream is null)
+            {
+                await node.Report.PutAsync(node.Describe(status), cancellationToken);
+                return true;
+            }
+
+            if (job is null && await failover.TryReleaseAfterCrashAsync(status, cancellationToken))
+            {
+                node.Wake();
+                return true;
+            }
+
+            var report = node.Report.PutAsync(node.Describe(status), cancellationToken);
+            var observation = ObserveAsync(status, job, cancellationToken);
+            await Task.WhenAll(report, observation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            hasReported = report.IsCompletedSuccessfully;
+            await report;
+            return await DecideAndActAsync(await observation, cancellationToken);
+        }
+        catch (PgClusterException e) when (e.Reason == Reason.InvalidConfiguration)
+        {
+            node.LogOnce(NodeLog.NotThisNode, e.Message);
+        }
+        catch (PgClusterException e)
+        {
+            node.Failed(e);
+            if (starting && !hasReported && job is null && node.WaitsFor is null && NodeRule.StartsWithoutStore(node.Status, node.Cluster))
+            {
+                start.AsStandby(cancellationToken);
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Right after the leader has left, decides by the last probe and writes no report: clients wait, and the vote probes anew.</summary>
+    private async Task<bool> TryElectAsync(NodeJob? job, CancellationToken cancellationToken)
+    {
+        if (!node.Report.IsAlive || node.Status is not { Role: NodeRole.Standby } status)
+        {
+            return false;
+        }
+
+        var situation = await ObserveAsync(status, job, cancellationToken);
+        if (NodeRule.Decide(situation) != NodeAction.Elect)
+        {
+            return false;
+        }
+
+        await actions.RunAsync(NodeAction.Elect, situation, tracker.State!, cancellationToken);
+        return true;
+    }
+
+    private async Task<PostgresStatus> ProbeAsync(bool starting, NodeJob? job, CancellationToken cancellationToken)
+    {
+        var status = await node.ProbeAsync(cancellationToken);
+        node.FoundRunning ??= status.PostmasterPid != 0;
+        if (status.State == NodeState.Running)
+        {
+            node.LastFailure = null;
+        }
+
+        // No operator stopped it while this agent ran: it may also come back later, when there is a primary to follow.
+        // The same holds for a shutdown that the previous agent has begun.
+        var isDown = node.FoundRunning == false && status.State is NodeState.Stopped or NodeState.Crashed;
+        if (starting && job is null && (isDown || status.ShuttingDown))
+        {
+            node.Intend(i => i.Stop());
+        }
+
+        var isStranded = status.State == NodeState.NotStreaming && job is null;
+        node.StrandedSince = !isStranded ? 0 : node.StrandedSince == 0 ? node.Time.GetTimestamp() : node.StrandedSince;
+        return status;
+    }
+
+    private async Task<NodeSituation> ObserveAsync(PostgresStatus status, NodeJob? job, CancellationToken cancellationToken)
+    {
+        var reading = await SituationReader.ReadAsync(node, tracker.State?.Leader?.Node, cancellationToken);
+        return await tracker.UpdateAsync(status, job, reading, cancellationToken);
+    }
+
+    private async Task<bool> DecideAndActAsync(NodeSituation situation, CancellationToken cancellationToken)
+    {
+        var action = NodeRule.Decide(situation);
+        if (action is not (NodeAction.Wait or NodeAction.LeaveAlone) && situation.Server.Data != DataDirectoryState.Empty
+            && situation.Job?.OnlyStarts() != false)
+        {
+            // Ahead of time: a failover must not wait for a process to start. A guard exits while its data directory is missing.
+            node.Guard.Ensure(cancellationToken);
+        }
+
+        if (!await MarkIfDeposedAsync(situation, action, cancellationToken))
+        {
+            node.Wake();
+            return false;
+        }
+
+        await actions.RunAsync(action, situation, tracker.State!, cancellationToken);
+        _hasActed = true;
+        return action != NodeAction.Wait;
+    }
+
+    /// <summary>False when another program has started the server since the probe: it has to be stopped before the lease is released.</summary>
+    private async Task<bool> MarkIfDeposedAsync(NodeSituation situation, NodeAction action, CancellationToken cancellationToken)
+    {
+        _isMarkedDeposed = situation.Server.PostmasterPid == 0 && (_isMarkedDeposed || situation.Server.Deposed);
+        if (_isMarkedDeposed || !NodeRule.IsDeposed(situation, action, node.Lease.Enforced))
+        {
+            return true;
+        }
+
+        _isMarkedDeposed = true;
+        await node.MarkDeposedAsync();
+        return (await node.ProbeAsync(cancellationToken)).PostmasterPid == 0;
+    }
+}

@@ -1,0 +1,165 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Health;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>
+/// The agent of one node under the native manager. It connects the parts, runs the watches and each <see cref="NodeRound"/>, and ends them.
+/// </summary>
+internal sealed class NodeSupervisor : AgentLoop, IAsyncDisposable
+{
+    private const string AgentStops = "the agent stops";
+
+    // How long connections to a dead leader hang while a pooler cannot be paused; whoever starts the server by hand finds its port free after it.
+    private static readonly TimeSpan HoldAtMost = TimeSpan.FromSeconds(1);
+
+    private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(50);
+
+    private readonly NodeContext _node;
+    private readonly NodeFailsafe _failsafe;
+    private readonly AutomaticFailover _failover;
+    private readonly SituationTracker _situation;
+    private readonly LeaderWatch _leaderWatch;
+    private readonly NodeRound _round;
+    private readonly RoleWatch _roleWatch = new();
+    private readonly RoleLoop _roles;
+    private readonly CancellationTokenSource _stopping = new();
+    private Task _rounds = Task.CompletedTask;
+
+    /// <summary>Makes the agent of <paramref name="self"/>. <paramref name="guard"/> ends the server when this process cannot; <paramref name="hook"/> runs after every round of the role loop.</summary>
+    public NodeSupervisor(
+        NodeConfig self, ClusterMembership membership, IPostgresServer server, IDataDirectory directory, IClusterStore store, IClusterPeers peers,
+        HealthWatch consensus, ILeaderGuard guard, TimeProvider time, ILogger<NodeSupervisor> logger, string version, string machine, IRoleHook? hook = null)
+    {
+        var config = membership.Config;
+        _node = new NodeContext(self, membership, server, directory, store, peers, consensus, guard, time, logger, version, machine);
+        _roles = new RoleLoop(_node, _roleWatch, hook);
+        var synchronous = new SynchronousStandbyLoop(self, config, server, store, _node.IsHealthy, _node.IsSuspended, _roleWatch.IsVoter, _node.IsCutOff, time, logger);
+        var (check, fitness, rejoin) = (new PrimaryStartCheck(_node, directory), new LeaderFitness(_node), new NodeRejoin(_node));
+        var stepDown = new NodeStepDown(_node);
+        var start = new ServerStart(_node, stepDown);
+        var leader = new NodeLeader(_node, synchronous, check, stepDown, start);
+        var recovery = new PrimaryRecovery(_node, leader, stepDown, start, check);
+        var promotion = new NodePromotion(_node, leader, stepDown, synchronous);
+        _failsafe = new NodeFailsafe(_node);
+        var election = new NodeElection(_node, _failsafe);
+        _failover = new AutomaticFailover(_node, stepDown, start, recovery, election, promotion);
+        _situation = new SituationTracker(_node, fitness, _failsafe, _failover);
+        _leaderWatch = new LeaderWatch(_node, election);
+        Commands = new NodeCommands(_node, leader, start, election, promotion, _failsafe, rejoin, _roles, _stopping.Token);
+        var actions = new NodeActions(_node, _failover, leader, stepDown, recovery, start, rejoin, election, fitness, Commands, _stopping.Token);
+        _round = new NodeRound(_node, _situation, actions, _failover, _leaderWatch, start);
+    }
+
+    public override NodeCommands Commands { get; }
+
+    /// <summary>What the next one goes on from; final when this one has ended its work.</summary>
+    public NodeMemory Memory => _node.Memory;
+
+    public bool IsClusterSuspended => _situation.State?.IsSuspended == true;
+
+    public NodeShutdown Shutdown => new(_node, _failover);
+
+    public override LastLeader? LastLeader => _situation.State?.LastLeader;
+
+    private protected override AgentContext Node => _node;
+
+    private protected override TimeSpan UntilNextRound
+    {
+        get
+        {
+            var regular = _node is { Intent.Starting: true, FoundRunning: false } ? TimeSpan.FromMilliseconds(200) : _node.Time.OnBeat(_node.Config.Agent.ProbeInterval);
+            return _situation.NextSilence is { } next && next > TimeSpan.Zero && next < regular ? next : regular;
+        }
+    }
+
+    /// <summary>Goes on from what the agent before this one remembered, null for nothing; when that one has ended its work, and before <see cref="RunAsync"/>.</summary>
+    public void GoOnFrom(NodeMemory? memory)
+    {
+        if (memory is not null)
+        {
+            _node.Memory = memory;
+        }
+
+        _failsafe.GoOn();
+    }
+
+    /// <summary>Works until <paramref name="cancellationToken"/> ends it; the server stays as it is then.</summary>
+    public override async Task RunAsync(CancellationToken cancellationToken)
+    {
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _stopping.Token);
+        var token = linked.Token;
+        var watching = Task.WhenAll(
+            TrackAsync(StoreKeys.Leader, false, seen => _leaderWatch.OnLeaderKey(seen, token), token),
+            TrackAsync(_node.Keys.Primary, false, _leaderWatch.OnPrimaryKey, token),
+            TrackAsync(StoreKeys.Cluster, false, _ => _node.Wake(), token),
+            TrackAsync(StoreKeys.Members, true, _ => _situation.MembersChanged(), token),
+            TrackAsync(StoreKeys.Roles, false, _roleWatch.Apply, token),
+
+            // As they come: a round hears them late.
+            TrackAsync(StoreKeys.LeaderHeartbeat, false, seen => _node.Silence.Heard(seen.After?.ModRevision ?? 0), token),
+            WatchProcessAsync(token), _node.Contacts.RunAsync(token), _roles.RunAsync(token), new ArchiveLoop(_node).RunAsync(token));
+        await (_rounds = RunRoundsAsync(token));
+        await Task.WhenAll(watching, Commands.UntilSettledAsync(), _failover.Unfinished, _leaderWatch.Unfinished, _node.Guard.Ensuring)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _node.Jobs.CancelAsync(AgentStops);
+    }
+
+    /// <summary>
+    /// Returns when this agent has looked and acted at least once, and nothing that it has begun is unfinished: whoever takes its work over then loses nothing by it, the leadership included, which an agent
+    /// takes up from the one before it.
+    /// </summary>
+    public override async Task UntilAtRestAsync(CancellationToken cancellationToken)
+    {
+        while (!_round.HasActed || !_node.Lease.CanBeRelieved || _node.Intent.StoppedFor is not null || !_failover.IsAtRest)
+        {
+            await Task.Delay(BetweenLooks, _node.Time, cancellationToken);
+        }
+    }
+
+    /// <summary>See <see cref="LeaderLease.AwaitRelief"/>; when <see cref="RunAsync"/> has ended, and before the next agent can begin.</summary>
+    public void AwaitRelief() => _node.Lease.AwaitRelief();
+
+    /// <summary>See <see cref="LeaderLease.UntilRelievedAsync"/>.</summary>
+    public Task UntilRelievedAsync() => _node.Lease.UntilRelievedAsync();
+
+    /// <summary>Withdraws the node's report from the store. The server stays as it is, and for the rest of its lease a leader stays the leader.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await Task.WhenAll(_rounds, _node.Jobs.CancelAsync(AgentStops), Commands.ReturnTimer, _failover.Unfinished, _leaderWatch.Unfinished)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _node.Lease.DisposeAsync();
+        await _node.Report.DisposeAsync();
+        _stopping.Dispose();
+        _roles.Dispose();
+        _node.Dispose();
+    }
+
+    private protected override Task ReconcileAsync(CancellationToken cancellationToken) => _round.RunAsync(cancellationToken);
+
+    private async Task WatchProcessAsync(CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            if (_node.Status is { PostmasterPid: > 0 and var postmaster })
+            {
+                // In this order: what is waited for is never newer than what is held.
+                var exit = _node.Server.Process.WaitForExitAsync(cancellationToken);
+                using var listeners = _node.Server.Process.HoldListeners();
+                await exit;
+
+                var paused = _failover.OnPostmasterExit(postmaster);
+                _node.Wake();
+
+                // The sockets stay open until then: a pooler that is refused before its pause refuses its clients in turn.
+                await paused.WaitAsync(HoldAtMost, _node.Time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
+            await Task.Delay(_node.Config.Agent.ProbeInterval, _node.Time, cancellationToken);
+        }
+    }
+}

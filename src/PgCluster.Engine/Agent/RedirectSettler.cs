@@ -1,0 +1,136 @@
+using Microsoft.Extensions.Logging;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>
+/// What the agent of the primary does about a redirect that its client left pending: looks at the pointer in the source database, and
+/// <see cref="RedirectDecider"/> says what follows. One round at a time.
+/// </summary>
+internal sealed partial class RedirectSettler(
+    IPostgresServer server, IClusterStore store, TimeSpan patience, TimeProvider time, ILogger logger, IReadOnlyList<NodeConfig>? nodes = null)
+{
+    // Since when nobody has held the lock, as far as this process has seen, and for which run: an earlier one's time does not count.
+    private (Guid Run, long Since)? _unattended;
+
+    // Goes on between turns: a host that is silent must not hold up this cluster's own leader.
+    private (Redirect Of, Task<(PrimaryAddress Server, string? WhyNot)[]> Answers)? _search;
+
+    /// <summary>One look at the redirect and what follows from it.</summary>
+    /// <param name="locked">True while somebody holds the cluster's lock.</param>
+    public async Task ReconcileAsync(bool locked, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await SettleAsync(locked, cancellationToken);
+        }
+        catch (PgClusterException e)
+        {
+            // The next round looks again; what else the agent has to do must not wait for it.
+            LogNotSettled(e.Message);
+        }
+    }
+
+    /// <summary>The same for an agent that has read the store in this round: without a redirect there is nothing to look at.</summary>
+    public Task ReconcileAsync(ClusterState state, CancellationToken cancellationToken)
+    {
+        if (state[StoreKeys.Redirect] is not null)
+        {
+            return ReconcileAsync(state.Lock is not null, cancellationToken);
+        }
+
+        (_unattended, _search) = (null, null);
+        return Task.CompletedTask;
+    }
+
+    private async Task SettleAsync(bool locked, CancellationToken cancellationToken)
+    {
+        var entry = await store.GetAsync(StoreKeys.Redirect, cancellationToken);
+        var standing = Redirect.FromJson(entry?.Value);
+        if (!locked && standing is { State: RedirectState.Active, InCluster: false, SystemIdentifier: null }
+            && standing.NodeAt(nodes ?? []) is not null)
+        {
+            // Earlier versions wrote the address alone, with which clients would stay after a failover.
+            await store.CommitAsync(
+                [RedirectRecord.Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, (standing with { InCluster = true }).ToJson())], cancellationToken);
+        }
+
+        if (!locked && standing is { State: RedirectState.Active, InCluster: false, Servers: not null })
+        {
+            await KeepAtPrimaryAsync(entry, standing, cancellationToken);
+        }
+        else
+        {
+            _search = null;
+        }
+
+        if (standing is not { State: RedirectState.Pending } redirect)
+        {
+            _unattended = null;
+            return;
+        }
+
+        _unattended = locked ? null : _unattended is { } since && since.Run == redirect.RunId ? since : (redirect.RunId, time.GetTimestamp());
+        var pointer = await server.Queries.ReadPointerAsync(redirect.SourceDatabase, cancellationToken);
+        switch (RedirectDecider.Decide(redirect, pointer, _unattended is { } began ? time.GetElapsedTime(began.Since) : TimeSpan.Zero, patience))
+        {
+            case RedirectAction.Activate:
+                LogActivated(redirect.RunId, redirect.ToString(), await RedirectRecord.ActivateAsync(store, redirect, cancellationToken));
+                break;
+            case RedirectAction.Withdraw:
+                if (await RedirectRecord.RemoveAsync(store, redirect.RunId, RedirectState.Pending, cancellationToken))
+                {
+                    LogWithdrawn(redirect.RunId, redirect.ToString());
+                }
+
+                break;
+        }
+    }
+
+    private async Task KeepAtPrimaryAsync(StoreEntry? entry, Redirect standing, CancellationToken cancellationToken)
+    {
+        if (_search is not { } search || search.Of != standing)
+        {
+            _search = (standing, Task.WhenAll(standing.Servers!.Split(',')
+                .SelectMany(text => PrimaryAddress.TryParse(text, out var address) ? new[] { address } : []).Distinct().Select(AskAsync)));
+        }
+        else if (search.Answers.IsCompleted)
+        {
+            _search = null;
+            var answers = await search.Answers;
+            var next = standing.AtPrimary([.. answers.Where(a => a.WhyNot is null).Select(a => a.Server)]);
+            if (next != standing && (await store.CommitAsync(
+                [RedirectRecord.Unchanged(entry)], [new StoreOperation.Put(StoreKeys.Redirect, next.ToJson())], cancellationToken)).Succeeded)
+            {
+                LogOtherCluster(next.ToString(), string.Join("; ", answers.Select(a => $"{a.Server.ToHostAndPort()}: {a.WhyNot ?? "primary"}")));
+            }
+        }
+    }
+
+    private async Task<(PrimaryAddress Server, string? WhyNot)> AskAsync(PrimaryAddress other)
+    {
+        try
+        {
+            return (other, await server.Queries.IsPrimaryAsync(other.Host, other.Port, CancellationToken.None) ? null : "standby");
+        }
+        catch (PgClusterException e)
+        {
+            return (other, e.Message);
+        }
+    }
+
+    [LoggerMessage(2203, LogLevel.Warning, "Clients are led to {Target} in the cluster they were moved to, whose servers say: {Answers}")]
+    private partial void LogOtherCluster(string target, string answers);
+
+    [LoggerMessage(2200, LogLevel.Warning, "Clients led to {Target} at revision {Revision}: {Run} has moved them and nobody had said so")]
+    private partial void LogActivated(Guid run, string target, long revision);
+
+    [LoggerMessage(2202, LogLevel.Warning, "Where clients are to go could not be settled: {Error}")]
+    private partial void LogNotSettled(string error);
+
+    [LoggerMessage(2201, LogLevel.Warning, "Announcement of {Target} withdrawn: {Run} did not move the clients and nobody works on it")]
+    private partial void LogWithdrawn(Guid run, string target);
+}

@@ -1,0 +1,60 @@
+using System.Globalization;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>A node's report in the store: under a lease of its agent, of whom there is only one.</summary>
+/// <param name="place">Where this agent is, as its reports say.</param>
+/// <param name="timeToLive">How long the report outlives the agent.</param>
+internal sealed class ReportKey(string node, string place, TimeSpan timeToLive, IClusterStore store) : IAsyncDisposable
+{
+    private readonly KeptLease _lease = new(store, timeToLive);
+    private (IStoreLease Lease, string Says, DateTimeOffset At)? _written;
+
+    /// <summary>True while the lease is alive: the store answers.</summary>
+    public bool IsAlive => _lease.IsAlive;
+
+    /// <summary>Writes a report, under a new lease where the last one is over. One that says nothing new is written twice in a lease's time only: etcd keeps every write.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: another agent works under that name.</exception>
+    public async Task PutAsync(NodeReport report, CancellationToken cancellationToken)
+    {
+        if (!IsAlive)
+        {
+            await _lease.EndAsync();
+            await RefuseSecondAgentAsync(cancellationToken);
+        }
+
+        var lease = await _lease.GetAsync(cancellationToken);
+        var says = (report with { ObservedAt = default }).ToJson();
+        if (_written is { } last && (last.Lease, last.Says) == (lease, says) && (report.ObservedAt - last.At).Duration() < timeToLive / 2)
+        {
+            return;
+        }
+
+        _written = null;
+        await store.PutAsync(StoreKeys.Nodes + node, report.ToJson(), lease, cancellationToken);
+        _written = (lease, says, report.ObservedAt);
+    }
+
+    /// <summary>The same as a part of somebody's transaction.</summary>
+    public StoreOperation Put(NodeReport report)
+    {
+        _written = null;
+        return new StoreOperation.Put(StoreKeys.Nodes + node, report.ToJson(), _lease.Current);
+    }
+
+    /// <summary>Withdraws it.</summary>
+    public ValueTask DisposeAsync() => _lease.EndAsync();
+
+    private async Task RefuseSecondAgentAsync(CancellationToken cancellationToken)
+    {
+        var entry = await store.GetAsync(StoreKeys.Nodes + node, cancellationToken);
+        if (entry is not null && NodeReport.FromJson(entry.Value) is { Place: { } other } && other != place)
+        {
+            throw new PgClusterException(
+                Reason.InvalidConfiguration,
+                string.Create(CultureInfo.InvariantCulture, $"another agent works as {node}, at {other}, and this one is at {place}: start each with the name of its own node; where that one has just ended, this one goes on within {timeToLive.TotalSeconds:0.###} s"))
+            { Target = node };
+        }
+    }
+}

@@ -1,0 +1,71 @@
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>The jobs that start the server as it is. Neither has a timeout: recovery may take hours.</summary>
+internal sealed class ServerStart(NodeContext node, NodeStepDown stepDown)
+{
+    /// <summary>Told whether the primary accepts connections, or has failed to start.</summary>
+    public Action<bool>? OnPrimaryStartEnded { get; set; }
+
+    /// <summary>
+    /// Starts the primary under the leader lease, and steps down if that fails. <see cref="LeaderFitness"/> decides in each round whether
+    /// a standby should take over instead.
+    /// </summary>
+    /// <param name="recovery">What the history says once the server is up; null for nothing.</param>
+    public RunningJob AsPrimary(string? recovery, CancellationToken cancellationToken) => node.Jobs.Start(JobKinds.Start, null, async (job, token) =>
+    {
+        NodeLog.StartingServer(node.Logger, NodeRole.Primary);
+        var (began, name) = (node.History.Now, node.Self.Name);
+        try
+        {
+            using var whileLeading = CancellationTokenSource.CreateLinkedTokenSource(token, node.Lease.Token);
+            await node.Server.Process.StartAsync(whileLeading.Token);
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException or IOException or UnauthorizedAccessException)
+        {
+            // An agent that ends leaves the server to its successor, and a step-down that is under way stops it.
+            if (!cancellationToken.IsCancellationRequested && job.Cancellation is not { ByOperator: false })
+            {
+                await stepDown.RunInJobAsync($"PostgreSQL did not come back in place: {job.Cancellation?.Why ?? e.Message}");
+                OnPrimaryStartEnded?.Invoke(false);
+            }
+
+            throw;
+        }
+
+        node.Jobs.NoteStarted(job);
+        if (recovery is not null)
+        {
+            node.History.Add(node.History.Describe(OperationKinds.Recover, recovery, began) with { OldPrimary = name, NewPrimary = name });
+        }
+
+        OnPrimaryStartEnded?.Invoke(true);
+    }, cancellationToken);
+
+    /// <summary>Starts a standby. If an operator cancels the job, the server is stopped and stays down.</summary>
+    public RunningJob AsStandby(CancellationToken cancellationToken) => node.Jobs.Start(JobKinds.Start, null, async (job, token) =>
+    {
+        NodeLog.StartingServer(node.Logger, NodeRole.Standby);
+        node.Intend(i => i.TakeCharge());
+        try
+        {
+            var start = node.Server.Process.StartAsync(token);
+            await start.WaitAsync(node.Config.Failover.RestartTimeout, node.Time, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (start.IsCompletedSuccessfully || !(start.IsCompleted || token.IsCancellationRequested))
+            {
+                // Also when it is still replaying: from here on, a server that an operator stops stays down.
+                node.Jobs.NoteStarted(job);
+            }
+
+            await start;
+        }
+        catch (OperationCanceledException) when (job.Cancellation is { ByOperator: true })
+        {
+            await node.Server.Process.StopAsync(ShutdownMode.Fast, cancellationToken);
+            node.Jobs.NoteStarted(job);
+            throw;
+        }
+    }, cancellationToken, admitsCommands: true);
+}

@@ -1,0 +1,112 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>Updates what the agent remembers from each round's probe and reading, and builds the input of <see cref="NodeRule"/>.</summary>
+internal sealed class SituationTracker(NodeContext node, LeaderFitness fitness, NodeFailsafe failsafe, AutomaticFailover failover)
+{
+    // The members are read again whenever their watch reports a change or a gap.
+    private volatile bool _membersDue = true;
+
+    /// <summary>The store as the last round has read it; null before the first.</summary>
+    public ClusterState? State { get; private set; }
+
+    /// <summary>Time until the leader's silence means something new; null when no other node leads, or its silence proves nothing.</summary>
+    public TimeSpan? NextSilence { get; private set; }
+
+    public void MembersChanged()
+    {
+        _membersDue = true;
+        node.Wake();
+    }
+
+    /// <param name="job">The job that was running when the probe began.</param>
+    public async Task<NodeSituation> UpdateAsync(PostgresStatus status, NodeJob? job, StoreReading reading, CancellationToken cancellationToken)
+    {
+        if (node.Records.Follow(reading.State, reading.Generation))
+        {
+            NodeLog.StoreWentBack(node.Logger);
+            node.Silence.Reset();
+        }
+
+        var state = State = await node.UpdateSuspensionsAsync(reading.State, cancellationToken);
+        node.Cluster ??= state.Cluster;
+        await VerifyMembersAsync(cancellationToken);
+        node.WaitsFor = reading.WaitsFor;
+        node.Lease.Enforced = CrashRule.AnotherMayTakeOver(node.Config, node.Self) && !state.IsSuspended;
+
+        var leader = TrackLeader(state);
+        var report = leader is null ? null : reading.LeaderReport;
+        node.LastSaidByLeader = report ?? node.LastSaidByLeader;
+        failsafe.Saw(leader);
+        node.LeaderlessSince = leader is not null ? 0 : node.LeaderlessSince == 0 ? node.Time.GetTimestamp() : node.LeaderlessSince;
+        var unfit = await fitness.JudgeAsync(status, state, cancellationToken);
+        return new NodeSituation(node.Self.Name, status)
+        {
+            Job = job,
+            Cluster = node.Cluster,
+            MayBegin = node.WaitsFor is null,
+            Leader = leader,
+            HoldsLease = node.Lease.IsHeld,
+            LeaderIsPrimary = report?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running },
+            LeaderStreams = report?.Postgres is { State: NodeState.Running or NodeState.NotStreaming, Restoring: false },
+            LeaderSlots = report?.Postgres.Slots ?? [],
+            LastLeader = state.LastLeader,
+            PublishedNode = PrimaryAddress.TryParse(state.Published?.Value, out var address)
+                ? node.Config.Nodes.FirstOrDefault(n => n.Host == address.Host && n.Port == address.Port)?.Name
+                : null,
+            Decision = state.Operation,
+            Locked = state.Lock is not null,
+            Starting = node.Intent.Starting,
+            StoppedByAgent = node.Intent.StoppedByAgent,
+            Stranded = node.StrandedSince != 0 && node.Time.GetElapsedTime(node.StrandedSince) > node.Config.Failover.FollowTimeout / 3,
+            OthersHadTheirChance = node.OthersHadTheirChance,
+            Unfit = unfit,
+            Promised = failsafe.IsPromised,
+            Mode = node.Config.Failover.Mode,
+            Suspended = state.IsSuspended,
+        };
+    }
+
+    /// <summary>Measures the silence of another leader. Returns the leader; null when there is none, or its guard has killed it.</summary>
+    private LeaderRecord? TrackLeader(ClusterState state)
+    {
+        NextSilence = null;
+        if (state.Leader is not { } leader || leader.Node == node.Self.Name)
+        {
+            return state.Leader;
+        }
+
+        var suspected = node.Silence.UntilSuspected(leader, state.LastLeader, state.Heartbeat);
+        var killed = node.Silence.UntilKilled(leader, state.LastLeader, state.Heartbeat);
+        var mayBeReplaced = node.Config.Failover.Mode == FailoverMode.Automatic && !state.IsSuspended && !failsafe.IsPromised;
+        failover.OnOtherLeader(leader, suspected, killed, mayBeReplaced);
+        NextSilence = suspected > TimeSpan.Zero ? suspected : killed;
+        return killed == TimeSpan.Zero ? null : leader;
+    }
+
+    /// <summary>Ends the round unless the cluster's nodes still are those this agent began with.</summary>
+    private async Task VerifyMembersAsync(CancellationToken cancellationToken)
+    {
+        if (!_membersDue)
+        {
+            return;
+        }
+
+        _membersDue = false;
+        try
+        {
+            if (!node.IsCurrent(await Members.ReadAsync(node.Store, cancellationToken)))
+            {
+                throw new PgClusterException(Reason.PlanStale, "the cluster's nodes have changed: this agent begins anew with those it has now");
+            }
+        }
+        catch
+        {
+            _membersDue = true;
+            throw;
+        }
+    }
+}

@@ -1,0 +1,54 @@
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Agent;
+
+/// <summary>
+/// Tests regularly that the server's disks take a write. SQL probes only read, so they succeed on a disk that hangs, is full or has
+/// become read-only. The write bypasses PostgreSQL: it leaves nothing in a database and causes no WAL.
+/// </summary>
+/// <param name="interval">Time between two writes, and how long one may take.</param>
+internal sealed class WriteProbe(IDataDirectory directory, TimeSpan interval, TimeProvider time)
+{
+    private readonly Lock _sync = new();
+    private Task<string?>? _write;
+    private long _began;
+    private string? _failure;
+
+    /// <summary>Why the disks take no write; null when they do, or no server runs.</summary>
+    public string? Fault
+    {
+        get
+        {
+            lock (_sync)
+            {
+                return _write is { IsCompletedSuccessfully: true } done ? done.Result
+                    : _write is not null && time.GetElapsedTime(_began) > interval
+                    ? $"a write to the data directory or pg_wal has not finished within {DurationText.Format(interval)}"
+                    : _failure;
+            }
+        }
+    }
+
+    /// <summary>Begins a write when one is due. Never waits for the disk.</summary>
+    public void Follow(PostgresStatus server)
+    {
+        lock (_sync)
+        {
+            if (_write is { IsCompleted: false })
+            {
+                return;
+            }
+
+            // A data directory without a server may be being replaced.
+            if (server.PostmasterPid == 0)
+            {
+                (_write, _failure) = (null, null);
+            }
+            else if (server.State != NodeState.Starting && (_write is null || time.GetElapsedTime(_began) >= interval))
+            {
+                (_failure, _began, _write) = (Fault, time.GetTimestamp(), directory.TryWriteAsync());
+            }
+        }
+    }
+}

@@ -1,0 +1,244 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using PgCluster.Engine.Operations;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Native;
+
+/// <summary>The failover where the agents themselves move the primary.</summary>
+internal sealed class NativeFailover(ClusterScope cluster, FailoverRequest request) : FailoverOperation(cluster, request)
+{
+    private static readonly TimeSpan BetweenLeaseChecks = TimeSpan.FromMilliseconds(50);
+
+    private bool _fences;
+
+    private string From => Plan.From!;
+
+    protected override void AddSteps(ClusterView view, string target)
+    {
+        var cascading = Cascading(view, target, Plan.Forced);
+
+        // A primary that crashed has to be repaired first: its log may hold what the new primary does not have.
+        string[] standbys =
+            [.. view.Nodes.Where(n => n.Name != target && n.Postgres is not null && (!Plan.Forced || n.Node.Role == NodeRole.Standby)).Select(n => n.Name)];
+
+        LockStep("take the cluster's lock and announce the operation");
+        _fences = Plan.Forced && view.Leader is not null;
+        if (_fences)
+        {
+            Step("fence", $"wait until the agent of {From} has killed PostgreSQL and released the leader lease", [From], Options.MigrateTimeout,
+                Guarded(UntilFencedAsync));
+        }
+
+        RecheckStep(RecheckNodesAsync);
+        if (Plan.Forced)
+        {
+            PauseStep();
+        }
+        else
+        {
+            Step("cascade", $"let the other standbys stream from {target} already", cascading, Options.FollowTimeout,
+                Guarded(ct => CascadeAsync(cascading, ct)), undo: ($"let them stream from {From} again", ct => FollowAsync(cascading, From, ct)));
+            CheckpointStep(From);
+            PauseStep();
+            Step(StepNames.Stop, $"stop {From} (fast)", [From], Options.MigrateTimeout,
+                Guarded(StopAsync), undo: ($"start {From} again as the primary", RestartAsync));
+            Step("prove", $"prove that {target} has replayed the shutdown checkpoint of {From}", [target], Options.MigrateTimeout,
+                Guarded(ProveAsync));
+        }
+
+        Step(StepNames.Promote, $"decide for {target}, promote it and publish its address", [target], Options.MigrateTimeout,
+            Guarded(PromoteAsync), pointOfNoReturn: true);
+        ResumeSteps();
+        Step(StepNames.Follow, $"make the other nodes standbys of {target}", standbys, Options.FollowTimeout,
+            ct => FollowAsync(standbys, target, ct), triesAgain: true);
+    }
+
+    protected override async Task<string> LockAsync(CancellationToken cancellationToken)
+    {
+        var held = await base.LockAsync(cancellationToken);
+        var decision = new OperationDecision(Plan.Id, DecisionState.Running, Plan.From, Target.Name) { Fences = _fences ? true : null };
+        var announced = await Store.CommitAsync(
+            [new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision)],
+            [new StoreOperation.Put(StoreKeys.Operation, decision.ToJson())],
+            cancellationToken);
+        return announced.Succeeded ? held : throw new PgClusterException(Reason.LockLost, "the lock was gone before the operation could be announced");
+    }
+
+    protected override async Task<string> UnlockAsync(CancellationToken cancellationToken)
+    {
+        string released;
+        try
+        {
+            // A decision left at Running would let a forgotten agent wait for its expiry.
+            if (WasLocked && Promotion is null)
+            {
+                await AbandonAsync(cancellationToken);
+            }
+        }
+        finally
+        {
+            released = await base.UnlockAsync(cancellationToken);
+        }
+
+        return released;
+    }
+
+    /// <summary>
+    /// The standbys that may leave the primary before it goes: those whose leaving makes no commit wait, because the target alone satisfies the policy. Nobody waits for one that is out of service.
+    /// </summary>
+    private static string[] Cascading(ClusterView view, string target, bool forced)
+    {
+        if (forced || view.Primary?.Postgres is not { } primary)
+        {
+            return [];
+        }
+
+        var policy = SynchronousPolicyRecord.Parse(view.Primary.Name, view.Primary.Node.Timeline, primary.SynchronousStandbyNames);
+        var satisfied = policy.Count == 0 || (policy.Count == 1 && (policy.Standbys.Contains(target) || policy.Standbys.Contains("*")));
+        return satisfied
+            ? [.. view.Nodes.Where(n => n.Name != target && n.Node is { Role: NodeRole.Standby, State: NodeState.Running, Suspended: null }).Select(n => n.Name)]
+            : [];
+    }
+
+    /// <summary>The leader's agent reads the announced operation. It keeps a server that has begun to serve again, and this step then fails.</summary>
+    private async Task<string> UntilFencedAsync(CancellationToken cancellationToken)
+    {
+        while (await Store.GetLeaderAsync(cancellationToken) is { } leader)
+        {
+            if (leader.Node != From)
+            {
+                throw new PgClusterException(Reason.PlanStale, $"{leader.Node} has become the leader meanwhile") { Target = leader.Node };
+            }
+
+            await Task.Delay(BetweenLeaseChecks, Time, cancellationToken);
+        }
+
+        return $"{From} has released the leader lease";
+    }
+
+    private async Task<string> RecheckNodesAsync(CancellationToken cancellationToken)
+    {
+        var target = Peers.Node(Target.Name).GetStatusAsync(cancellationToken);
+        if (!Plan.Forced && await ServerOfAsync(From, cancellationToken) is not { Role: NodeRole.Primary, State: NodeState.Running } and var primary)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{From} is {primary.Role} and {primary.State} now") { Target = From };
+        }
+
+        var server = (await target).Postgres;
+        var ready = server.State == NodeState.Running || (Plan.Forced && server.State == NodeState.NotStreaming);
+        if (server.Role != NodeRole.Standby || !ready)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{Target.Name} is {server.Role} and {server.State} now: {server.Evidence}") { Target = Target.Name };
+        }
+
+        // The old primary may have been back since the plan was made, and have acknowledged commits that only another standby has.
+        if (Plan.Forced && !Request.AllowDataLoss
+            && await new DataLossCheck(Store, Peers, Config, Time, Target.Name).FindRiskAsync(server, Plan.From, cancellationToken) is { } risk)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"acknowledged commits may be lost now: {risk}") { Target = Target.Name };
+        }
+
+        return string.Create(CultureInfo.InvariantCulture, $"revision {Plan.Revision}, {Target.Name} has replayed {server.ReplayLsn}");
+    }
+
+    private async Task<string> StopAsync(CancellationToken cancellationToken)
+    {
+        Shutdown = await Peers.Node(From).StopPrimaryAsync(Token, Target.Name, PauseLeft, cancellationToken);
+        return Shutdown.Clean
+            ? string.Create(CultureInfo.InvariantCulture, $"shutdown checkpoint at {Shutdown.CheckpointLsn}, timeline {Shutdown.Timeline}")
+            : throw new PgClusterException(Reason.PostgresUnavailable, $"{Plan.From} did not shut down cleanly") { Target = Plan.From };
+    }
+
+    private async Task<string> RestartAsync(CancellationToken cancellationToken)
+    {
+        await Peers.Node(From).RestartPrimaryAsync(Token, cancellationToken);
+        return $"{Plan.From} is the primary again";
+    }
+
+    private async Task<string> ProveAsync(CancellationToken cancellationToken)
+    {
+        var replayed = await Peers.Node(Target.Name).WaitForReplayAsync(Shutdown!.CheckpointLsn, cancellationToken);
+        return $"{Target.Name} has replayed {replayed}, past {Shutdown.CheckpointLsn}";
+    }
+
+    private async Task<string> PromoteAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return Promoted(await Peers.Node(Target.Name).PromoteAsync(Token, cancellationToken));
+        }
+        catch (PgClusterException e) when (e.Reason is Reason.PlanStale or Reason.LockLost)
+        {
+            // The agent answers with these reasons only when etcd has refused the decision.
+            throw e.AsUndoSafe();
+        }
+        catch (Exception e)
+        {
+            // Whether the agent decided before it went silent is not known. Deciding for the old primary settles it either way.
+            using var budget = new CancellationTokenSource(Options.LockTimeout, Time);
+            if (await AbandonAsync(budget.Token))
+            {
+                throw new PgClusterException(Reason.PlanStale, $"{Target.Name} was not promoted, and the operation was abandoned: {e.Message}", e)
+                {
+                    Target = Target.Name,
+                    Remedy = $"Check the agent's log on {Target.Name}, then run the failover again.",
+                    IsUndoSafe = true,
+                };
+            }
+
+            if (e is OperationCanceledException)
+            {
+                throw new PgClusterException(Reason.StepTimeout, $"{Target.Name} is to be the primary, and did not say in time that it is", e) { Target = Target.Name };
+            }
+
+            throw;
+        }
+    }
+
+    /// <summary>Decides for the old primary. False when the target was decided for already.</summary>
+    private async Task<bool> AbandonAsync(CancellationToken cancellationToken)
+    {
+        var decision = await DecisionLog.DecideAsync(Store, Plan.Id, DecisionState.Abandoned, 0, [], cancellationToken);
+        Primary = decision.State == DecisionState.Promoted ? Plan.To : Plan.From;
+        return decision.State != DecisionState.Promoted;
+    }
+
+    private async Task<string> CascadeAsync(string[] nodes, CancellationToken cancellationToken)
+    {
+        // It only makes the gap shorter: a standby that cannot cascade soon follows after the promotion like any other.
+        using var budget = new TimeLimit(Options.FollowTimeout / 6, Time, cancellationToken);
+        try
+        {
+            return await FollowAsync(nodes, Target.Name, budget.Token);
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return $"left as it was: {e.Message}; {await FollowAsync(nodes, From, cancellationToken)}";
+        }
+    }
+
+    private async Task<string> FollowAsync(string[] nodes, string upstreamName, CancellationToken cancellationToken)
+    {
+        var upstream = AddressOf(upstreamName);
+        var left = new ConcurrentDictionary<string, string>(StringComparer.Ordinal);
+        await AtOnce.EachAsync(nodes, async name =>
+        {
+            try
+            {
+                await Peers.Node(name).FollowAsync(Token, upstream, cancellationToken);
+            }
+            catch (PgClusterException e) when (e.Reason == Reason.AgentUnreachable)
+            {
+                // Whoever took a node out of service may have switched it off since the plan was made.
+                if (!(await NodeSuspensions.ReadAsync(Store, cancellationToken)).TryGetValue(name, out var suspension))
+                {
+                    throw;
+                }
+
+                left[name] = $"; {name}, {suspension}, does not answer";
+            }
+        });
+        return $"{(left.Count == nodes.Length ? "none" : string.Join(", ", nodes.Except(left.Keys)))} stream from {upstreamName}{string.Concat(left.Values)}";
+    }
+}

@@ -1,0 +1,47 @@
+using System.Globalization;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Says in one line how many acknowledged commits the loss of the primary could cost now.</summary>
+internal static class DataLossBound
+{
+    private const string Name = "DataLossBound";
+
+    /// <summary>The bound as a check. It passes only when no acknowledged commit can be lost.</summary>
+    public static PreflightCheck Check(ClusterView view, ClusterConfig config)
+    {
+        if (view.Primary is not { Postgres: { } server } primary)
+        {
+            return new(Name, CheckStatus.Warning, "unknown: no single node runs as the primary", "check again when the cluster has a primary");
+        }
+
+        var policy = SynchronousPolicyRecord.Parse(primary.Name, server.Timeline, server.SynchronousStandbyNames);
+        if (policy.Count == 0 && config.Synchronous.Mode is SynchronousMode.Availability or SynchronousMode.Protection)
+        {
+            return new(Name, CheckStatus.Warning,
+                $"none by automatic failover, but commits are on {primary.Name} only, so no standby would replace it", "bring a standby back");
+        }
+
+        var limit = config.HoldsElections
+            ? $"up to {SizeText.Format(config.Failover.DataLossLimit)} of WAL (failover.max_data_loss) "
+                + $"and the last {DurationText.Format(config.Agent.ProbeInterval)} of commits"
+            : "unbounded";
+        if (policy.Count == 0)
+        {
+            return new(Name, CheckStatus.Warning, $"{limit}: commits wait for no standby",
+                "set synchronous.mode to availability or protection, or set synchronous_standby_names");
+        }
+
+        var members = string.Join(", ", policy.Members([.. view.Nodes.Select(n => n.Name)]));
+        return server.DurabilityGaps switch
+        {
+            null => new(Name, CheckStatus.Warning, $"unknown: the agent of {primary.Name} does not report synchronous_commit and fsync",
+                "upgrade the agent, or see its log"),
+            [] => new(Name, CheckStatus.Passed,
+                string.Create(CultureInfo.InvariantCulture, $"none: each commit is also on {policy.Count} of {members}")),
+            var gaps => new(Name, CheckStatus.Warning, $"{limit}: {string.Join("; ", gaps)}", State.DurabilityGap.RemedyFor(gaps[0])),
+        };
+    }
+}

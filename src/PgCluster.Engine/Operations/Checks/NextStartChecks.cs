@@ -1,0 +1,118 @@
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Judges <see cref="NextStart"/>: the agent can start its server, is started at boot, and has no competitor.</summary>
+internal static class NextStartChecks
+{
+    public const string LetsGo = "ServiceLetsGo";
+
+    private const string CanStart = "ServerCanStart";
+    private const string AtBoot = "AgentStartsAtBoot";
+    private const string OneStarter = "NoSecondStarter";
+
+    /// <summary>Each node's problems, or one passed check for all. The checks of systemd appear only for hosts that have units.</summary>
+    /// <param name="nodes">The nodes whose servers run; the facts are null for an agent of an earlier version.</param>
+    /// <param name="armed">The status of a unit that would do harm at the next boot.</param>
+    public static IEnumerable<PreflightCheck> Run(IReadOnlyList<(string Name, NextStart? Start)> nodes, CheckStatus armed)
+    {
+        var hosts = Hosts(nodes);
+        return
+        [
+            .. Judge(CanStart, nodes, StartOf, names => $"the agents of {names} can start their servers with the files that are in use"),
+            .. Judge(AtBoot, hosts, (node, units) => BootOf(node, units, armed), names => $"the agent's unit is enabled on {names}"),
+            .. Judge(OneStarter, hosts, (node, units) => StartersOf(node, units, armed), names => $"only the agent starts PostgreSQL on {names}"),
+        ];
+    }
+
+    /// <summary>Whether the service that started a server leaves the next one alone; nothing for hosts without units.</summary>
+    public static IEnumerable<PreflightCheck> Keepers(IReadOnlyList<(string Name, NextStart? Start)> nodes) =>
+        Judge(LetsGo, Hosts(nodes), KeeperOf, names => $"no other systemd service stops or restarts the server on {names}");
+
+    /// <summary>Only what is known to keep the server down: for an operation that is about to stop it.</summary>
+    public static IEnumerable<PreflightCheck> Obstacles(string node, NextStart? start) => (start?.Obstacles ?? []).Select(obstacle =>
+        new PreflightCheck(CanStart, CheckStatus.Failed, $"the agent of {node} could not start its server: {obstacle}",
+            $"correct that, or set config_file, log_file or port of {node} in its cluster.toml and reload the agent", Reason.InvalidConfiguration));
+
+    /// <summary>The warning for a service that still acts when its server ends.</summary>
+    public static PreflightCheck KeptBy(string node, string unit) => new(LetsGo, CheckStatus.Warning,
+        $"{unit} started the server of {node}. When that server ends, systemd may stop the one that the agent has started",
+        Disarm(node, unit));
+
+    private static (string Name, HostUnits Units)[] Hosts(IEnumerable<(string Name, NextStart? Start)> nodes) =>
+        [.. nodes.Where(n => n.Start?.Units is not null).Select(n => (n.Name, n.Start!.Units!))];
+
+    private static List<PreflightCheck> Judge<T>(
+        string name, IReadOnlyList<(string Name, T Facts)> nodes, Func<string, T, IEnumerable<PreflightCheck>> problems, Func<string, string> passed)
+    {
+        var checks = nodes.SelectMany(n => problems(n.Name, n.Facts)).ToList();
+        return checks.Count > 0 || nodes.Count == 0 ? checks : [new(name, CheckStatus.Passed, passed(string.Join(", ", nodes.Select(n => n.Name))))];
+    }
+
+    private static IEnumerable<PreflightCheck> StartOf(string node, NextStart? start) =>
+    [
+        .. Obstacles(node, start),
+        .. (start?.Differences ?? []).Select(difference => new PreflightCheck(CanStart, CheckStatus.Warning, $"{node}: {difference}",
+            "the agent passes no settings on the command line: put the ones that the server needs into postgresql.conf")),
+        .. start is { Unread: null } ? [] : (PreflightCheck[])[new(CanStart, CheckStatus.Warning,
+            $"the start of {node} was not checked: {start?.Unread ?? "its agent did not report on it"}",
+            "upgrade the agent if it is of an earlier version; otherwise see its log")],
+    ];
+
+    private static PreflightCheck[] BootOf(string node, HostUnits units, CheckStatus armed) => units switch
+    {
+        { Unread: not null } => [Unknown(AtBoot, node, units)],
+        { Agent: null } => [new(AtBoot, CheckStatus.Warning, $"the agent of {node} does not run as a systemd service", Setup(node))],
+        { Agent: { Enabled: false, Name: var unit } } =>
+        [
+            new(AtBoot, armed, $"{unit} is not enabled on {node}: after a reboot neither the agent nor its server starts",
+                $"{Setup(node)}, or systemctl enable {unit}", Reason.InvalidConfiguration),
+        ],
+        _ => [],
+    };
+
+    private static IEnumerable<PreflightCheck> StartersOf(string node, HostUnits units, CheckStatus armed)
+    {
+        if (units.Unread is not null)
+        {
+            yield return Unknown(OneStarter, node, units);
+        }
+
+        if (units.Debian is { } debian && (units.StartMode == "auto" || !debian.Masked))
+        {
+            yield return new(OneStarter, units.StartMode == "auto" && !debian.Masked ? armed : CheckStatus.Warning,
+                $"Debian's tools can start the server of {node} at a boot or a package upgrade: its start.conf says {units.StartMode}, "
+                + $"and {debian.Name} is {(debian.Masked ? "masked" : "not masked")}",
+                Setup(node), Reason.InvalidConfiguration);
+        }
+
+        foreach (var other in (units.Others ?? []).Where(unit => unit is { Enabled: true, Masked: false }))
+        {
+            yield return new(OneStarter, armed, $"{other.Name} is enabled on {node}, and starts its server at boot without the leader lease",
+                Disarm(node, other.Name), Reason.InvalidConfiguration);
+        }
+    }
+
+    private static PreflightCheck[] KeeperOf(string node, HostUnits units) => units switch
+    {
+        { Unread: not null } => [Unknown(LetsGo, node, units)],
+        { Keeper: { ActsOnExit: true } keeper } => [KeptBy(node, keeper.Name)],
+
+        // The package stops its units even when they are masked.
+        { Keeper: { } keeper } when keeper.Name == units.Debian?.Name =>
+        [
+            new(LetsGo, CheckStatus.Warning, $"the server of {node} still runs in {keeper.Name}, so a package upgrade would stop it",
+                $"{Setup(node)}, or Restart-PgClusterNode {node}"),
+        ],
+        _ => [],
+    };
+
+    private static PreflightCheck Unknown(string check, string node, HostUnits units) =>
+        new(check, CheckStatus.Warning, $"systemd on {node} could not be asked: {units.Unread}", "systemctl show has to work for the agent's user");
+
+    private static string Setup(string node) => $"run pgcluster host setup as root on {node}";
+
+    private static string Disarm(string node, string unit) => unit.StartsWith("postgresql@", StringComparison.Ordinal)
+        ? Setup(node)
+        : $"run systemctl disable {unit} and systemctl mask {unit} on {node}; neither stops the server";
+}

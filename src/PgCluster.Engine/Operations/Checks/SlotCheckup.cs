@@ -1,0 +1,118 @@
+using System.Globalization;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>What WAL and rows the slots hold back, and whether the slots of other programs would survive a failover.</summary>
+internal static class SlotCheckup
+{
+    // A quarter of the default autovacuum_freeze_max_age: from that age on, autovacuum scans every table again and again in vain.
+    private const long OldXmin = 50_000_000;
+
+    // An idle slot of a node should have no xmin at all. This leaves the agents time to clear it on a busy server.
+    private const long OldIdleXmin = 1_000_000;
+
+    internal static IEnumerable<PreflightCheck> Run(ClusterView view)
+    {
+        if (view.Primary?.Postgres is not { } primary)
+        {
+            yield break;
+        }
+
+        yield return Retention(view.Primary.Name, primary);
+        foreach (var node in view.Nodes.Where(n => n.Name != view.Primary.Name && n.Postgres?.Role == NodeRole.Standby))
+        {
+            if (Forgotten(node.Name, node.Postgres!, view.ExternalSlots) is { } check)
+            {
+                yield return check;
+            }
+        }
+
+        if (primary.Slots.Any(s => s.Logical))
+        {
+            yield return Logical(view, primary);
+        }
+
+        foreach (var check in Horizon(view).Concat(view.Manager.Has(ManagerCapability.ReplicationControl) ? External(view, primary) : []))
+        {
+            yield return check;
+        }
+    }
+
+    /// <summary>Nothing while no slot has an xmin.</summary>
+    private static IEnumerable<PreflightCheck> Horizon(ClusterView view)
+    {
+        var held = view.Nodes.SelectMany(n => (n.Postgres?.Slots ?? []).Where(s => s.XminAge is not null).Select(s => (Node: n.Name, Slot: s)))
+            .OrderByDescending(h => h.Slot.XminAge).ToArray();
+        if (held.Length == 0)
+        {
+            yield break;
+        }
+
+        string[] old = [.. held.Where(h => h.Slot.XminAge > (!h.Slot.Active && IsOurs(h.Slot) ? OldIdleXmin : OldXmin)).Select(Describe)];
+        yield return old.Length == 0
+            ? new("SlotHorizon", CheckStatus.Passed, $"the oldest xmin is that of {Describe(held[0])}")
+            : new("SlotHorizon", CheckStatus.Warning, $"replication slots keep VACUUM from removing rows: {WhatStaysBehind.Listed(old)}",
+                "for an active slot, end the old transaction on its standby or let its consumer catch up; for an idle one, start its node "
+                + "or consumer, or drop the slot, which also releases its WAL");
+
+        static string Describe((string Node, ReplicationSlot Slot) h) => string.Create(
+            CultureInfo.InvariantCulture, $"{h.Slot.Name} on {h.Node} ({(h.Slot.Active ? "active" : "idle")}, {h.Slot.XminAge} transactions)");
+    }
+
+    private static IEnumerable<PreflightCheck> External(ClusterView view, PostgresStatus primary)
+    {
+        if (ExternalSlots.Undeclared(primary, view.ExternalSlots) is { Count: > 0 } undeclared)
+        {
+            yield return SlotChecks.Undeclared(view.Primary!.Name, undeclared);
+        }
+
+        foreach (var node in view.Nodes.Where(n => view.ExternalSlots.Count > 0 && n.Postgres?.Role == NodeRole.Standby))
+        {
+            var check = SlotChecks.Declared(node.Name, ExternalSlots.LostWith(primary, node.Postgres, view.ExternalSlots));
+            yield return check.Status == CheckStatus.Failed ? check with { Status = CheckStatus.Warning } : check;
+        }
+    }
+
+    /// <summary>Of those that the agents keep themselves they bound what is kept (rejoin.slot_wal_limit).</summary>
+    private static PreflightCheck Retention(string name, PostgresStatus server) => (server.Slots.Count(s => s.Logical || !IsOurs(s)), server.SlotWalKeepMegabytes) switch
+    {
+        (0, _) => new("SlotRetention", CheckStatus.Passed, "no slot of others keeps WAL"),
+        (_, null) => new("SlotRetention", CheckStatus.Warning, "the agent does not say how much WAL slots may keep", "use an agent of this version"),
+        (var others, < 0) => new("SlotRetention", CheckStatus.Warning,
+            string.Create(CultureInfo.InvariantCulture, $"{others} slots of {name} may keep WAL until the disk is full (max_slot_wal_keep_size = -1)"),
+            "set max_slot_wal_keep_size to what the disk can spare"),
+        (_, var limit) => new("SlotRetention", CheckStatus.Passed, string.Create(CultureInfo.InvariantCulture, $"slots keep at most {limit} MiB of WAL")),
+    };
+
+    /// <summary>A slot of a standby that nobody uses keeps its WAL until the disk is full, or until its limit.</summary>
+    private static PreflightCheck? Forgotten(string name, PostgresStatus standby, IReadOnlyList<string> declared)
+    {
+        var slots = standby.Slots.Where(s => s is { Active: false, Synced: false, RestartLsn: not null })
+            .Where(s => s.Logical || !(IsOurs(s) || declared.Contains(s.Name))).ToArray();
+        return slots.Length == 0 ? null : new("SlotRetention", CheckStatus.Warning,
+            $"nobody reads from {string.Join(", ", slots.Select(s => $"slot {s.Name}{Kept(s)}"))} of the standby {name}",
+            $"if it is of no use, there: {string.Join(" ", slots.Select(s => $"SELECT pg_drop_replication_slot('{s.Name}');"))}");
+
+        string Kept(ReplicationSlot slot) => standby.Lsn is { } end && slot.RestartLsn is { } from
+            ? string.Create(CultureInfo.InvariantCulture, $", which keeps {from.BytesBehind(end) >> 20} MiB of WAL,")
+            : "";
+    }
+
+    private static PreflightCheck Logical(ClusterView view, PostgresStatus primary)
+    {
+        var missing = view.Nodes.Where(n => n.Name != view.Primary!.Name && n.Postgres?.Role == NodeRole.Standby)
+            .Select(n => (n.Name, Lost: LogicalSlots.LostWith(primary, n.Postgres))).Where(n => n.Lost.Count > 0).ToArray();
+        return missing.Length == 0
+            ? new("LogicalSlots", CheckStatus.Passed, "every standby has a copy of each logical slot")
+            : new("LogicalSlots", CheckStatus.Warning,
+                $"logical slots that would be lost with a failover: {string.Join("; ", missing.Select(n => $"to {n.Name} {string.Join(", ", n.Lost)}"))}",
+                LogicalSlots.CanBeCopied(primary)
+                    ? "a standby has its copy a while after the consumer has read on; where it gets none, see the server's log there for what slot synchronisation lacks"
+                    : string.Create(CultureInfo.InvariantCulture, $"their consumers have to begin anew after a failover: standbys copy them from PostgreSQL {LogicalSlots.FirstVersion} on"));
+    }
+
+    private static bool IsOurs(ReplicationSlot slot) => SlotName.IsOurs(slot.Name);
+}

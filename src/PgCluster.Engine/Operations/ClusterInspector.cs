@@ -1,0 +1,94 @@
+using System.Globalization;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>
+/// Adds to a view the facts that cost sessions or processes on the nodes, for the plan or checkup that needs them. A fact that cannot be
+/// read is recorded as unknown, with the reason.
+/// </summary>
+internal sealed class ClusterInspector(IClusterPeers peers, ClusterConfig config, TimeProvider time)
+{
+    /// <summary>Every node is inspected and connects to every other one.</summary>
+    public Task<ClusterView> ForCheckupAsync(ClusterView view, CancellationToken cancellationToken) =>
+        InspectAsync(view, _ => true, cancellationToken);
+
+    /// <summary>Every node is inspected and connects to the target; the primary lists its open transactions and unlogged tables.</summary>
+    /// <param name="target">The node to promote; null when there is none.</param>
+    public async Task<ClusterView> ForFailoverAsync(ClusterView view, string? target, CancellationToken cancellationToken)
+    {
+        if (view.Primary is not { } primary)
+        {
+            return view;
+        }
+
+        var unlogged = AskAsync(primary, (agent, ct) => agent.GetUnloggedTablesAsync(ct), NodeInspection.StepTimeout, cancellationToken);
+        view = await InspectAsync(view, node => node == target, cancellationToken);
+        var (tables, error) = await unlogged;
+        view = view with { UnloggedTables = tables ?? new([], [$"{primary.Name} ({error})"]) };
+        return await WithBlockersAsync(view, cancellationToken);
+    }
+
+    /// <summary>Every node is inspected; the primary lists its open transactions.</summary>
+    public async Task<ClusterView> ForRestartAsync(ClusterView view, CancellationToken cancellationToken) =>
+        await WithBlockersAsync(await InspectAsync(view, _ => false, cancellationToken), cancellationToken);
+
+    private async Task<ClusterView> WithBlockersAsync(ClusterView view, CancellationToken cancellationToken)
+    {
+        if (view.Primary is not { } primary)
+        {
+            return view;
+        }
+
+        var (blockers, error) = await AskAsync(
+            primary, (agent, ct) => agent.GetOpenTransactionsAsync(config.Failover.BlockerAge, ct), TimeSpan.Zero, cancellationToken);
+        return view with { Blockers = blockers ?? [], BlockersUnknown = error };
+    }
+
+    private async Task<ClusterView> InspectAsync(ClusterView view, Func<string, bool> isUpstream, CancellationToken cancellationToken)
+    {
+        // Only an agent that writes primary_conninfo knows how its server connects.
+        var knowsConnection = view.Manager.Has(ManagerCapability.ReplicationControl);
+        var upstreams = view.Nodes.Where(n => knowsConnection && n.AcceptsConnections && isUpstream(n.Name)).Select(n => n.Name).ToArray();
+        return view with { Nodes = await Task.WhenAll(view.Nodes.Select(InspectNodeAsync)) };
+
+        async Task<NodeObservation> InspectNodeAsync(NodeObservation node)
+        {
+            if (!node.AcceptsConnections)
+            {
+                return node;
+            }
+
+            // Each node begins with the one after itself, so that the trials do not all need a WAL sender of the same server at once.
+            string[] others = [.. upstreams.SkipWhile(n => n != node.Name).Skip(1), .. upstreams.TakeWhile(n => n != node.Name)];
+            var timeout = NodeInspection.StepTimeout * (others.Length + 1);
+            var (inspection, error) = await AskAsync(node, (agent, ct) => agent.InspectServerAsync(others, ct), timeout, cancellationToken);
+            return node with { Inspection = inspection, InspectionError = error };
+        }
+    }
+
+    /// <param name="work">How long the agent may need in addition to failover.health_check_timeout.</param>
+    private async Task<(T? Answer, string? Error)> AskAsync<T>(
+        NodeObservation node, Func<INodeAgent, CancellationToken, Task<T>> ask, TimeSpan work, CancellationToken cancellationToken)
+        where T : class
+    {
+        var timeout = config.Failover.HealthCheckTimeout + work;
+        using var limit = new TimeLimit(timeout, time, cancellationToken);
+        try
+        {
+            return node.IsPgcm
+                ? (null, "the agent is pgsql-cluster-manager's")
+                : (await ask(peers.Node(node.Name), limit.Token), null);
+        }
+        catch (PgClusterException e)
+        {
+            return (null, e.Message);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return (null, string.Create(CultureInfo.InvariantCulture, $"no answer within {timeout.TotalSeconds:0.###} s"));
+        }
+    }
+}

@@ -1,0 +1,261 @@
+using System.Globalization;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Ports;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>
+/// Looks at a whole cluster: store, agents and keepers all at once, each within the health check's timeout, so that a dead host
+/// delays nobody. What does not answer is a row with a state, never an error.
+/// </summary>
+internal sealed class ClusterObserver(ClusterScope cluster)
+{
+    private readonly IClusterStore _store = cluster.Store;
+    private readonly IClusterPeers _peers = cluster.Peers;
+    private readonly ClusterConfig _config = cluster.Config;
+    private readonly ClusterInspector _inspector = new(cluster.Peers, cluster.Config, cluster.Time);
+
+    /// <summary>Every node of the configuration.</summary>
+    public Task<IReadOnlyList<NodeObservation>> ObserveNodesAsync(CancellationToken cancellationToken) =>
+        cluster.Manager.ObserveNodesAsync(cluster, cancellationToken);
+
+    /// <summary>Every node as its own agent reports it, for a manager that has an agent on each node.</summary>
+    public async Task<IReadOnlyList<NodeObservation>> AskAgentsAsync(CancellationToken cancellationToken)
+    {
+        var suspended = SuspendedAsync(cancellationToken);
+        var answers = await Task.WhenAll(_config.Nodes.Select(n => AskAsync(n, cancellationToken)));
+        (NodeConfig Node, NodeReport? Report, string Error)[] reports = [.. answers.Select(a => (a.Node, a.Report, a.Error))];
+        var ahead = await FindAheadAsync(reports, cancellationToken);
+        return [.. Combine(reports, await suspended, ahead).Zip(answers, (node, answer) => node with { IsPgcm = answer.IsPgcm })];
+    }
+
+    /// <summary>Every pooler configured or registered.</summary>
+    public async Task<IReadOnlyList<PoolerObservation>> ObservePoolersAsync(CancellationToken cancellationToken)
+    {
+        var registered = await ListOrEmptyAsync(StoreKeys.Poolers, cancellationToken);
+        var proxies = await ListOrEmptyAsync(StoreKeys.Proxies, cancellationToken);
+        var known = _config.Poolers.ToDictionary(
+            p => p.Name,
+            p => (Info: new PoolerInfo { Cluster = _config.Name, Name = p.Name, Host = p.Host, Port = p.Port, Node = p.Node.Length > 0 ? p.Node : null, Keeper = p.Keeper.ToString() }, Configured: true),
+            StringComparer.Ordinal);
+        foreach (var entry in registered)
+        {
+            if (PoolerRegistration.FromJson(entry.Value) is { } pooler)
+            {
+                known[pooler.Name] = (pooler with { Cluster = _config.Name }, known.ContainsKey(pooler.Name));
+            }
+        }
+
+        var reports = proxies.Select(e => ProxyReport.FromJson(e.Value)).OfType<ProxyReport>().ToDictionary(p => p.Pooler, StringComparer.Ordinal);
+        return await Task.WhenAll(known.Values.OrderBy(p => p.Info.Name, StringComparer.Ordinal).Select(async p => new PoolerObservation(
+            await AskAsync(p.Info, cancellationToken), reports.GetValueOrDefault(p.Info.Name), p.Configured)));
+    }
+
+    /// <summary>The whole cluster.</summary>
+    public async Task<ClusterView> ObserveAsync(CancellationToken cancellationToken)
+    {
+        var health = _store.GetHealthAsync(cancellationToken);
+        var nodes = ObserveNodesAsync(cancellationToken);
+        var poolers = ObservePoolersAsync(cancellationToken);
+        await Task.WhenAll(health, nodes, poolers);
+        var view = new ClusterView
+        {
+            Cluster = _config.Name,
+            Manager = cluster.Manager,
+            SynchronousMode = _config.Synchronous.Mode,
+            ExternalSlots = [.. _config.Rejoin.ExternalSlots],
+            Store = await health,
+            Nodes = await nodes,
+            Poolers = await poolers,
+        };
+        if (!view.Store.HasQuorum)
+        {
+            return view;
+        }
+
+        var state = await ClusterState.ReadAsync(_store, _config, cancellationToken);
+        view = view with
+        {
+            PublishedPrimary = state.Published,
+            Decision = state.Operation,
+            Synchronous = state.Synchronous,
+            Redirect = state.Redirect,
+            Leader = state.Leader,
+            LastLeader = state.LastLeader,
+            Lock = state.Lock,
+        };
+        if (!view.RunningPrimaries.Any() && view.PublishedPrimary is { } entry && PrimaryAddress.TryParse(entry.Value, out var address))
+        {
+            view = view with { PublishedPrimaryAnswers = await _peers.PostgresAnswersAsync(address.Host, address.Port, cancellationToken) };
+        }
+
+        return view;
+    }
+
+    /// <summary>The whole cluster, with the expensive facts that the plan of a failover needs.</summary>
+    public async Task<ClusterView> ObserveForFailoverAsync(FailoverRequest request, CancellationToken cancellationToken) =>
+        await InspectForFailoverAsync(await ObserveAsync(cancellationToken), request, cancellationToken);
+
+    /// <summary>Adds those facts to a view.</summary>
+    public Task<ClusterView> InspectForFailoverAsync(ClusterView view, FailoverRequest request, CancellationToken cancellationToken) =>
+        _inspector.ForFailoverAsync(view, cluster.Manager.AssessFailover(view, request, _config.Failover).To, cancellationToken);
+
+    /// <summary>The whole cluster, with the expensive facts that the plan of a restart needs.</summary>
+    public async Task<ClusterView> ObserveForRestartAsync(CancellationToken cancellationToken) =>
+        await _inspector.ForRestartAsync(await ObserveAsync(cancellationToken), cancellationToken);
+
+    /// <summary>The whole cluster, with the expensive facts that a checkup needs.</summary>
+    public async Task<ClusterView> ObserveForCheckupAsync(CancellationToken cancellationToken) =>
+        await _inspector.ForCheckupAsync(await ObserveAsync(cancellationToken), cancellationToken);
+
+    /// <summary>The standbys that are ahead of the primary. The reports were made at different moments, so the primary is asked again.</summary>
+    public async Task<IReadOnlyCollection<string>> FindAheadAsync(
+        IReadOnlyList<(NodeConfig Node, NodeReport? Report, string Error)> answers, CancellationToken cancellationToken)
+    {
+        if (answers.FirstOrDefault(p => answers.Any(s => StandbyLag.IsAhead(s.Report?.Postgres, p.Report?.Postgres))).Node is not { } primary)
+        {
+            return [];
+        }
+
+        var later = (await AskAsync(primary, cancellationToken)).Report?.Postgres;
+        return [.. answers.Where(a => StandbyLag.IsAhead(a.Report?.Postgres, later)).Select(a => a.Node.Name)];
+    }
+
+    /// <summary>Turns the agents' reports into rows: lag, synchronous state and upstream come from looking at all of them together.</summary>
+    /// <param name="answers">Of each node what its agent answered, or why there is no answer.</param>
+    /// <param name="suspended">The nodes out of service.</param>
+    /// <param name="ahead">The result of <see cref="FindAheadAsync"/>: the lag of these standbys is unknown, not 0.</param>
+    public IReadOnlyList<NodeObservation> Combine(
+        IReadOnlyList<(NodeConfig Node, NodeReport? Report, string Error)> answers,
+        IReadOnlyDictionary<string, NodeSuspension> suspended,
+        IReadOnlyCollection<string>? ahead = null)
+    {
+        var primary = answers.FirstOrDefault(a => a.Report?.Postgres is { Role: NodeRole.Primary, State: NodeState.Running }).Report?.Postgres;
+        return [.. answers.Select(a =>
+        {
+            var server = a.Report?.Postgres;
+            var peer = primary?.Standbys.FirstOrDefault(s => s.Name == a.Node.Name);
+            var isAhead = ahead?.Contains(a.Node.Name) == true;
+            var applied = isAhead ? null : server?.ReplayLsn ?? server?.Lsn;
+            return new NodeObservation(
+                new ClusterNode
+                {
+                    Cluster = _config.Name,
+                    Name = a.Node.Name,
+                    Host = a.Node.Host,
+                    Port = a.Node.Port,
+                    Role = server?.Role ?? NodeRole.Unknown,
+                    SyncState = server?.Role == NodeRole.Standby && peer is { State: "streaming" } ? peer.SyncState : SyncState.None,
+                    State = server?.State ?? NodeState.Unreachable,
+                    Timeline = server?.Timeline ?? 0,
+                    Lsn = server?.Lsn?.ToString(),
+                    ReplayLsn = server?.ReplayLsn?.ToString(),
+                    LagBytes = server?.Role == NodeRole.Standby && primary?.Lsn is { } written && applied is { } replayed ? replayed.BytesBehind(written) : null,
+                    LagSeconds = isAhead ? null : server?.ReplayLagSeconds,
+                    Upstream = server?.UpstreamAddress is { } upstream ? NameOf(upstream) : null,
+                    FailureDomain = a.Node.FailureDomain,
+                    Weight = a.Node.Weight,
+                    NoFailover = a.Node.NoFailover,
+                    Suspended = suspended.GetValueOrDefault(a.Node.Name)?.ToString(),
+                    PendingSettings = [.. (server?.PendingSettings ?? []).Select(RestartRule.Describe)],
+                    ServerVersion = server?.ServerVersion,
+                    SystemIdentifier = server?.SystemIdentifier,
+                    Agent = a.Node.Agent.ToString(),
+                    AgentVersion = a.Report?.AgentVersion,
+                    Job = a.Report?.Job,
+                    Evidence = a.Report?.Manager is { } manager
+                        ? $"{server?.Evidence}; {manager.Describe(a.Node.Name)}"
+                        : server?.Evidence ?? a.Error,
+                },
+                server)
+            {
+                IsAhead = isAhead,
+                Address = a.Report?.Address,
+                CannotLead = a.Report?.CannotLead,
+                Manager = a.Report?.Manager,
+            };
+        })];
+    }
+
+    /// <summary>The nodes out of service; none when the store does not say: its health is a row of its own.</summary>
+    public async Task<IReadOnlyDictionary<string, NodeSuspension>> SuspendedAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await WithinAsync(ct => NodeSuspensions.ReadAsync(_store, ct), cancellationToken);
+        }
+        catch (PgClusterException)
+        {
+            return new Dictionary<string, NodeSuspension>();
+        }
+    }
+
+    /// <summary>Who led last and how far it had written; null when the store does not say.</summary>
+    public async Task<LastLeader?> LastLeaderAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await WithinAsync(_store.GetLastLeaderAsync, cancellationToken);
+        }
+        catch (PgClusterException)
+        {
+            return null;
+        }
+    }
+
+    private string NameOf(string address) =>
+        _config.Nodes.FirstOrDefault(n => string.Create(CultureInfo.InvariantCulture, $"{n.Host}:{n.Port}") == address)?.Name ?? address;
+
+    private async Task<(NodeConfig Node, NodeReport? Report, string Error, bool IsPgcm)> AskAsync(NodeConfig node, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (node, await WithinAsync(_peers.Node(node.Name).GetStatusAsync, cancellationToken), "", false);
+        }
+        catch (PgClusterException e)
+        {
+            return (node, null, e.Message, e.Reason == Reason.ForeignAgent);
+        }
+    }
+
+    private async Task<PoolerInfo> AskAsync(PoolerInfo pooler, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await WithinAsync(_peers.Pooler(pooler.Name, pooler.Keeper).GetAsync, cancellationToken) with { Cluster = _config.Name };
+        }
+        catch (PgClusterException e)
+        {
+            return pooler with { State = PoolerState.Unreachable, Evidence = e.Message };
+        }
+    }
+
+    private async Task<IReadOnlyList<StoreEntry>> ListOrEmptyAsync(string prefix, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await _store.ListAsync(prefix, cancellationToken)).Entries;
+        }
+        catch (PgClusterException)
+        {
+            // The store's health is a row of its own; without it the configuration says which poolers there are.
+            return [];
+        }
+    }
+
+    private async Task<T> WithinAsync<T>(Func<CancellationToken, Task<T>> ask, CancellationToken cancellationToken)
+    {
+        using var budget = new TimeLimit(_config.Failover.HealthCheckTimeout, cluster.Time, cancellationToken);
+        try
+        {
+            return await ask(budget.Token);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new PgClusterException(Reason.AgentUnreachable, string.Create(
+                CultureInfo.InvariantCulture, $"no answer within {_config.Failover.HealthCheckTimeout.TotalSeconds:0.###} s"));
+        }
+    }
+}

@@ -1,0 +1,68 @@
+using System.Globalization;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Checks that replication continues after a planned failover: slots of other programs, and synchronous commit.</summary>
+internal static class SlotChecks
+{
+    /// <param name="next">The target; null when no node is eligible.</param>
+    internal static IEnumerable<PreflightCheck> Run(ClusterView view, NodeObservation primary, NodeObservation? next, FailoverRequest request)
+    {
+        yield return Slots(primary, next, request);
+
+        if (!view.Manager.Has(ManagerCapability.ReplicationControl) || primary.Postgres is not { } server)
+        {
+            yield break;
+        }
+
+        if (ExternalSlots.Undeclared(server, view.ExternalSlots) is { Count: > 0 } undeclared)
+        {
+            yield return Undeclared(primary.Name, undeclared);
+        }
+
+        if (next?.Postgres is not { } target)
+        {
+            yield break;
+        }
+
+        PreflightCheck?[] checks =
+        [
+            view.ExternalSlots.Count > 0 ? Declared(next.Name, ExternalSlots.LostWith(server, target, view.ExternalSlots)) : null,
+            TargetSynchronousCheck.Run(
+                view.SynchronousMode, server.SynchronousStandbyNames, next.Name, target.SynchronousStandbyNames, view.Nodes.Select(n => n.Name)),
+        ];
+        foreach (var check in checks.OfType<PreflightCheck>())
+        {
+            yield return request.Force && check.Status == CheckStatus.Failed ? check with { Status = CheckStatus.Warning } : check;
+        }
+    }
+
+    /// <summary>Names physical slots of the primary that no agent copies to the standbys.</summary>
+    internal static PreflightCheck Undeclared(string primary, IReadOnlyCollection<string> slots) => new("UndeclaredSlots", CheckStatus.Warning,
+        $"these physical slots of {primary} are not declared, so a failover leaves them behind: {WhatStaysBehind.Listed(slots)}",
+        "add them to rejoin.external_slots on every node, or drop them if they are unused");
+
+    /// <summary>Whether a standby has a usable copy of every declared slot.</summary>
+    /// <param name="lost">See <see cref="ExternalSlots.LostWith"/>.</param>
+    internal static PreflightCheck Declared(string standby, IReadOnlyCollection<string> lost) => lost.Count == 0
+        ? new("ExternalSlots", CheckStatus.Passed, $"{standby} retains the WAL of every external slot")
+        : new("ExternalSlots", CheckStatus.Failed,
+            $"{standby} does not retain all WAL that the consumers of these slots need: {WhatStaysBehind.Listed(lost)}",
+            $"let the consumers catch up, and check rejoin.external_slots and max_replication_slots on {standby}; -Force accepts a gap in their WAL");
+
+    private static PreflightCheck Slots(NodeObservation primary, NodeObservation? next, FailoverRequest request)
+    {
+        if (primary.Postgres is not { } server || LogicalSlots.LostWith(server, next?.Postgres) is not { Count: > 0 } lost)
+        {
+            return new("Slots", CheckStatus.Passed, "no logical slot would be lost");
+        }
+
+        return new("Slots", request.Force ? CheckStatus.Warning : CheckStatus.Failed,
+            $"logical slots of {primary.Name} are not on {next?.Name ?? "a standby"} and would be lost: {WhatStaysBehind.Listed(lost)}",
+            LogicalSlots.CanBeCopied(server)
+                ? "wait until it has copied them, for which their consumers have to read on: Test-PgCluster says how far that is. Or drop them, or accept their loss by -Force"
+                : string.Create(CultureInfo.InvariantCulture, $"drop them, or accept their loss by -Force and have their consumers begin anew: standbys copy them from PostgreSQL {LogicalSlots.FirstVersion} on"));
+    }
+}

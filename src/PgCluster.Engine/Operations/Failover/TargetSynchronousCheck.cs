@@ -1,0 +1,46 @@
+using System.Globalization;
+using PgCluster.Engine.Rules;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Compares the synchronous_standby_names that a standby would have as the primary with that of the present primary.</summary>
+internal static class TargetSynchronousCheck
+{
+    private const string Name = "TargetSynchronous";
+
+    /// <summary>Null when there is nothing to compare: the agents write the setting, or neither server has one.</summary>
+    /// <param name="primaryList">synchronous_standby_names of the primary.</param>
+    /// <param name="targetList">synchronous_standby_names of <paramref name="target"/>.</param>
+    /// <param name="nodes">The names of all nodes.</param>
+    public static PreflightCheck? Run(SynchronousMode mode, string primaryList, string target, string targetList, IEnumerable<string> nodes)
+    {
+        var (present, next) = (SynchronousList.Parse(primaryList), SynchronousList.Parse(targetList));
+        if (mode != SynchronousMode.Manual || present.Count + next.Count == 0)
+        {
+            return null;
+        }
+
+        string[] others = [.. nodes.Where(n => n != target)];
+        var wanted = (present.Count > 0 ? present : next) is var model && model.Count <= others.Length
+            ? new SynchronousList(model.Method, model.Count, others)
+            : new SynchronousList(model.Method, others.Length, others);
+        var remedy = $"on {target}: ALTER SYSTEM SET synchronous_standby_names = '{wanted.Text}'; SELECT pg_reload_conf()";
+        var setting = $"synchronous_standby_names of {target} is '{targetList}'";
+        if (next.Count == 0)
+        {
+            return new(Name, CheckStatus.Warning,
+                $"synchronous_standby_names of {target} is empty; at a promotion its agent derives one from the primary's '{primaryList}'", remedy);
+        }
+
+        if (others.Count(n => next.Names(n) || next.Names("*")) < next.Count)
+        {
+            return new(Name, CheckStatus.Failed,
+                $"{setting}, which names too few of the other nodes: commits would hang after its promotion", remedy, Reason.TargetNotEligible);
+        }
+
+        return next.Count < present.Count
+            ? new(Name, CheckStatus.Warning,
+                string.Create(CultureInfo.InvariantCulture, $"{setting}: commits would wait for {next.Count} standbys instead of {present.Count}"), remedy)
+            : new(Name, CheckStatus.Passed, setting);
+    }
+}

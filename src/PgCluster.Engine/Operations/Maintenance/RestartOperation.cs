@@ -1,0 +1,175 @@
+using System.Globalization;
+using PgCluster.Engine.Pooling;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Restarts servers one after the other, and goes no further than to the first that does not come back.</summary>
+internal sealed class RestartOperation(ClusterScope cluster, RestartRequest request) : ClusterOperation(cluster, request.Why, request.Actor)
+{
+    private static readonly TimeSpan BetweenLooks = TimeSpan.FromMilliseconds(100);
+
+    private PoolerGroup? _poolers;
+    private LeaderRecord? _leader;
+    private int _synchronous;
+    private long _pausedAt;
+
+    protected override string NothingToDo => "there is nothing to restart";
+
+    private string Primary => Plan.From!;
+
+    private PoolerGroup Poolers => _poolers ?? throw new InvalidOperationException("the recheck comes first");
+
+    // The takeover of this term would pause under the same id: should the primary not come back, whoever takes over finds clients waiting, and lets them go on.
+    private string PauseId => PromotionPause.LeaseOf(_leader?.Term ?? throw new InvalidOperationException("the recheck comes first"));
+
+    // The agent keeps its own budgets; this one only has to be longer than they are.
+    private TimeSpan ToRestart => CheckpointTimeout + Options.RestartTimeout + Options.FollowTimeout;
+
+    public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
+        Decide(await Observer.ObserveForRestartAsync(cancellationToken));
+
+    public OperationPlan Decide(ClusterView view)
+    {
+        var (judged, sequence) = RestartChecks.Assess(view, request, Options);
+        return MakePlan(judged, () => AddSteps(view, sequence));
+    }
+
+    protected override async Task<OperationReport> RunStepsAsync(IOperationObserver? observer, CancellationToken cancellationToken)
+    {
+        var report = await base.RunStepsAsync(observer, cancellationToken);
+        return report with { NewPrimary = await LeaderNowAsync() ?? Primary };
+    }
+
+    private void AddSteps(ClusterView view, RestartSequence sequence)
+    {
+        if (Plan.Node is null)
+        {
+            return;
+        }
+
+        string[] poolers = [.. FailoverChecks.PoolersInUse(view).Where(p => p.IsToPause).Select(p => p.Name)];
+        string[] standbys = [.. view.Nodes.Where(n => n.Node is { Role: NodeRole.Standby, State: NodeState.Running }).Select(n => n.Name)];
+        LockStep();
+        Step("recheck", "look once more whether the cluster is as this plan found it", null, Options.HealthCheckTimeout,
+            Guarded(ct => RecheckAsync(poolers, ct)));
+        foreach (var (node, why) in sequence.Nodes)
+        {
+            if (node == Primary)
+            {
+                CheckpointStep(node);
+                Step(StepNames.Pause, "pause every pooler: clients wait", poolers, Options.PauseTimeout + TimeSpan.FromSeconds(1),
+                    Guarded(ct => PauseAsync(poolers, ct)), undo: ("resume them", ct => ResumeAsync(poolers, ct)));
+            }
+
+            Step(StepNames.Restart, $"restart {node}: {why}", [node], ToRestart, _ => RestartAsync(node), lasting: true);
+            if (node == Primary)
+            {
+                Step(StepNames.Resume, "resume every pooler", poolers, Options.ResumeTimeout, ct => ResumeAsync(poolers, ct));
+                Step("stream", $"wait until the standbys stream from {node} again, and as many are synchronous as before", standbys,
+                    Options.FollowTimeout, Guarded(ct => StreamAsync(standbys, ct)));
+            }
+            else
+            {
+                Step("stream", $"wait until {node} streams again, and as many standbys are synchronous as before", [node],
+                    Options.FollowTimeout, Guarded(ct => StreamAsync([node], ct)));
+            }
+        }
+    }
+
+    /// <summary>Who leads now; null when nobody does, or nobody says.</summary>
+    private async Task<string?> LeaderNowAsync()
+    {
+        using var budget = new CancellationTokenSource(Config.Etcd.Timeout, Time);
+        try
+        {
+            return (await Store.GetLeaderAsync(budget.Token))?.Node;
+        }
+        catch (Exception e) when (e is PgClusterException or OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    private async Task<string> RecheckAsync(string[] toPause, CancellationToken cancellationToken)
+    {
+        _leader = await Store.GetLeaderAsync(cancellationToken);
+        if (_leader?.Node != Primary)
+        {
+            throw new PgClusterException(Reason.PlanStale, $"{_leader?.Node ?? "nobody"} leads now, the plan is for a cluster that {Primary} leads");
+        }
+
+        _poolers = await PoolerGroup.FindAsync(Store, Peers, Config, cancellationToken);
+        var redirect = await Store.GetRedirectAsync(cancellationToken);
+        if (Plan.Targets.Contains(Primary) && redirect is not { LeadsAway: true })
+        {
+            await _poolers.RefuseUnplannedAsync(toPause, Options, Time, cancellationToken);
+        }
+
+        foreach (var name in Plan.Targets)
+        {
+            var server = await ServerOfAsync(name, cancellationToken);
+            if (server.State != NodeState.Running || (server.Role == NodeRole.Primary) != (name == Primary))
+            {
+                throw new PgClusterException(Reason.PlanStale, $"{name} is {server.Role} and {server.State} now: {server.Evidence}") { Target = name };
+            }
+        }
+
+        return $"{Primary} leads, and what is to be restarted runs";
+    }
+
+    private async Task<string> PauseAsync(string[] poolers, CancellationToken cancellationToken)
+    {
+        _pausedAt = Time.GetTimestamp();
+        await Poolers.PauseAsync(poolers, PauseId, Actor, Options, cancellationToken);
+        return string.Create(CultureInfo.InvariantCulture, $"{poolers.Length} poolers, each for {Options.PauseExpiry.TotalSeconds:0.###} s at most");
+    }
+
+    private async Task<string> ResumeAsync(string[] poolers, CancellationToken cancellationToken)
+    {
+        var now = await Store.GetLeaderAsync(cancellationToken);
+        if (now?.Term != _leader!.Term)
+        {
+            return $"left to {now?.Node ?? "whoever leads next"}: {Primary} does not lead any more";
+        }
+
+        var resumed = await Poolers.ResumeAsync(poolers, PauseId, cancellationToken);
+        return string.Create(CultureInfo.InvariantCulture, $"{resumed}, {Time.GetElapsedTime(_pausedAt).TotalMilliseconds:0} ms after the pause began");
+    }
+
+    /// <summary>Not ended by the caller, and not by the loss of the lock: the agent brings back what it has stopped, and the next step must not come before.</summary>
+    private async Task<string> RestartAsync(string node)
+    {
+        using var budget = new CancellationTokenSource(ToRestart, Time);
+        if (node != Primary || _synchronous == 0)
+        {
+            _synchronous = await CountSynchronousAsync(budget.Token);
+        }
+
+        await Peers.Node(node).RestartServerAsync(Token, budget.Token);
+        var now = await ServerOfAsync(node, budget.Token);
+        return string.Create(CultureInfo.InvariantCulture, $"postmaster {now.PostmasterPid}{(now.PendingSettings.Count > 0 ? $"; {now.PendingSettings.Count} settings still wait for a restart" : "")}");
+    }
+
+    private async Task<string> StreamAsync(string[] standbys, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            var primary = await ServerOfAsync(Primary, cancellationToken);
+            var missing = standbys.Where(s => !primary.Standbys.Any(p => p.Name == s && p.State == "streaming")).ToArray();
+            var synchronous = Synchronous(primary);
+            if (missing.Length == 0 && synchronous >= _synchronous)
+            {
+                return string.Create(CultureInfo.InvariantCulture, $"{string.Join(", ", standbys)} {(standbys.Length == 1 ? "streams" : "stream")}, {synchronous} synchronous");
+            }
+
+            await Task.Delay(BetweenLooks, Time, cancellationToken);
+        }
+    }
+
+    private async Task<int> CountSynchronousAsync(CancellationToken cancellationToken) =>
+        Synchronous(await ServerOfAsync(Primary, cancellationToken));
+
+    private static int Synchronous(PostgresStatus primary) => primary.Standbys.Count(s => s.SyncState is SyncState.Sync or SyncState.Quorum);
+}

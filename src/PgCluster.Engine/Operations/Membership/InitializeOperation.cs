@@ -1,0 +1,271 @@
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.Rules;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Operations;
+
+/// <summary>Takes a streaming cluster under management, or makes a new one.</summary>
+internal sealed class InitializeOperation(ClusterScope cluster, InitializeRequest request) : ClusterOperation(cluster, request.Why, request.Actor)
+{
+    private static readonly TimeSpan Poll = TimeSpan.FromMilliseconds(100);
+
+    private readonly Dictionary<string, DateTimeOffset?> _startedAt = new(StringComparer.Ordinal);
+    private string? _system;
+    private IReadOnlyList<FormerSlot> _formerSlots = [];
+
+    protected override string Purpose => Plan.Kind;
+
+    private NodeConfig Primary => Config.Node(Plan.To!);
+
+    private string[] All => [.. Config.Nodes.Select(n => n.Name)];
+
+    private string[] Others => [.. All.Where(name => name != Plan.To)];
+
+    private string FormerSlotNames => string.Join(", ", _formerSlots.Select(s => s.Name));
+
+    /// <summary>Until every agent has noticed a change.</summary>
+    private TimeSpan ToNotice => Config.Agent.StateTtl + (10 * Config.Agent.ProbeInterval);
+
+    public override async Task<OperationPlan> PlanAsync(CancellationToken cancellationToken) =>
+        Decide(await LookAsync(cancellationToken));
+
+    public OperationPlan Decide(InitializeFacts facts) => request.New
+        ? MakePlan(NewClusterChecks.Assess(facts, request), AddStepsToMake)
+        : MakePlan(AdoptionChecks.Assess(facts), () => AddStepsToAdopt(facts));
+
+    private void AddStepsToMake()
+    {
+        LockStep();
+        Step("recheck", "are the data directories still empty?", All, ToNotice, Guarded(RecheckAsync));
+        Step("initdb", $"make a server of {Primary.Name} beside {Primary.DataDirectory}: checksums, locale {request.Locale}, encoding {request.Encoding}",
+            [Primary.Name], request.Timeout, Guarded(MakeAsync), undo: ("remove it; nothing else is touched", DiscardAsync));
+        Step("begin", "put it in the data directory's place: from here on its agent starts it", [Primary.Name], ToNotice,
+            Guarded(BeginAsync), pointOfNoReturn: true);
+        Step("lead", $"wait until {Primary.Name} leads and is published", [Primary.Name], ToNotice + Options.RestartTimeout, Guarded(LeadAsync));
+        Step("stream", "wait until the other nodes have copied it and stream from it", Others, request.Timeout,
+            Guarded(ct => StreamAsync(request.Timeout, ct)));
+    }
+
+    private void AddStepsToAdopt(InitializeFacts facts)
+    {
+        string[] renamed = [.. AdoptionChecks.Renamed(facts, Primary).Select(n => n.Name)];
+        var system = facts.Nodes.First(n => n.Name == Plan.To).Survey!.Server.SystemIdentifier;
+        _formerSlots = AdoptedSlots.Find(facts);
+        LockStep();
+        Step("recheck", "are the servers still as the plan found them?", All, ToNotice, Guarded(RecheckAsync));
+        Step("names", "let each standby stream under its node's name, by ALTER SYSTEM and a reload", renamed, Options.FollowTimeout,
+            Guarded(ct => NameAsync(renamed, ct)));
+        Step("identity", $"say that the cluster is database system {system}: its agents take over", null, Config.Etcd.Timeout,
+            Guarded(IdentifyAsync), pointOfNoReturn: true);
+        Step("lead", $"wait until {Primary.Name} leads and is published", [Primary.Name], ToNotice, Guarded(LeadAsync));
+        if (_formerSlots.Count > 0)
+        {
+            Step("slots", $"move each standby to its {SlotName.Prefix} slot, then drop {FormerSlotNames} on every node", All,
+                ToNotice + Options.FollowTimeout, Guarded(ReplaceSlotsAsync));
+        }
+
+        Step("stream", "wait until every standby streams from it, and see that no server was restarted", Others is [] ? null : Others,
+            Options.FollowTimeout, Guarded(ct => StreamAsync(Options.FollowTimeout, ct)));
+    }
+
+    private async Task<InitializeFacts> LookAsync(CancellationToken cancellationToken)
+    {
+        var health = Store.GetHealthAsync(cancellationToken);
+        var nodes = Task.WhenAll(Config.Nodes.Select(n => SurveyAsync(n, cancellationToken)));
+        await Task.WhenAll(health, nodes);
+        var facts = new InitializeFacts { Config = Config, Store = await health, Nodes = await nodes };
+        return facts.Store.HasQuorum && await ClusterState.ReadAsync(Store, Config, cancellationToken) is var state
+            ? facts with { Identity = state.Cluster, Leader = state.Leader, LastLeader = state.LastLeader, Suspended = state.IsSuspended }
+            : facts;
+    }
+
+    private async Task<SurveyedNode> SurveyAsync(NodeConfig node, CancellationToken cancellationToken)
+    {
+        // An agent asks every other server in turn, each within postgres.connect_timeout.
+        using var budget = new TimeLimit(Options.HealthCheckTimeout + (4 * Config.Postgres.ConnectTimeout), Time, cancellationToken);
+        UpstreamAddress[] others = [.. Config.Nodes.Where(n => n.Name != node.Name).Select(n => new UpstreamAddress(n.Name, n.Host, n.Port))];
+        try
+        {
+            return new SurveyedNode(node, await Peers.Node(node.Name).SurveyAsync(others, budget.Token), "");
+        }
+        catch (PgClusterException e)
+        {
+            return new SurveyedNode(node, null, e.Message);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return new SurveyedNode(node, null, "no answer in time");
+        }
+    }
+
+    private async Task<string> RecheckAsync(CancellationToken cancellationToken)
+    {
+        var facts = await LookAsync(cancellationToken);
+        var now = new InitializeOperation(Cluster, request).Decide(facts);
+        if (now.Steps.Count == 0 || now.To != Plan.To || !(request.New || AdoptedSlots.Find(facts).SequenceEqual(_formerSlots))
+            || !now.Steps.Select(s => (s.Name, s.Node)).SequenceEqual(Plan.Steps.Select(s => (s.Name, s.Node))))
+        {
+            var changed = now.Checks.FirstOrDefault(c => c.Status == CheckStatus.Failed);
+            throw new PgClusterException(changed?.Reason ?? Reason.PlanStale, changed is null ? "the servers have changed since the plan was made" : $"{changed.Name}: {changed.Evidence}");
+        }
+
+        foreach (var node in facts.Nodes)
+        {
+            _startedAt[node.Name] = node.Survey!.StartedAt;
+        }
+
+        _system = facts.Nodes.First(n => n.Name == Plan.To).Survey!.Server.SystemIdentifier;
+        return "as the plan found them";
+    }
+
+    private async Task<string> NameAsync(string[] names, CancellationToken cancellationToken)
+    {
+        await AtOnce.EachAsync(names, name => Peers.Node(name).AdoptAsync(Token, _system!, AddressOf(Primary.Name), cancellationToken));
+        return $"{string.Join(", ", names)} stream under their nodes' names";
+    }
+
+    private async Task<string> MakeAsync(CancellationToken cancellationToken)
+    {
+        _system = await Peers.Node(Primary.Name).MakeServerAsync(Token, request.Locale, request.Encoding, cancellationToken);
+        return $"database system {_system}";
+    }
+
+    private async Task<string> DiscardAsync(CancellationToken cancellationToken) =>
+        await Peers.Node(Primary.Name).DiscardServerAsync(Token, cancellationToken) ? "removed" : "nothing was there";
+
+    private async Task<string> BeginAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await Peers.Node(Primary.Name).BeginServerAsync(Token, cancellationToken);
+        }
+        catch (PgClusterException e) when (e.Reason is Reason.PlanStale or Reason.LockLost)
+        {
+            // The agent answers with these reasons only before it moves the directory.
+            throw e.AsUndoSafe();
+        }
+
+        return $"{Primary.DataDirectory} is database system {_system}";
+    }
+
+    private async Task<string> IdentifyAsync(CancellationToken cancellationToken)
+    {
+        var identity = new ClusterIdentity(_system!, Config.Name, Time.GetUtcNow(), request.Actor)
+        {
+            FormerSlots = _formerSlots.Count > 0 ? _formerSlots : null,
+        };
+        var commit = await Store.CommitAsync(
+            [
+                new StoreCondition.Absent(StoreKeys.Cluster),
+                new StoreCondition.Absent(StoreKeys.Leader),
+                new StoreCondition.Absent(StoreKeys.LastLeader),
+                new StoreCondition.CreateRevisionIs(Token.LockKey, Token.LockRevision),
+            ],
+            [new StoreOperation.Put(StoreKeys.Cluster, identity.ToJson())],
+            cancellationToken);
+        return commit.Succeeded
+            ? $"{Config.Name} is database system {_system}"
+            : throw new PgClusterException(Reason.PlanStale, "somebody else has initialised the cluster meanwhile, or the lock is lost")
+            {
+                IsUndoSafe = true,
+            };
+    }
+
+    private async Task<string> LeadAsync(CancellationToken cancellationToken)
+    {
+        var wanted = new PrimaryAddress(Primary.Host, Primary.Port).ToString();
+        while ((await Store.GetLeaderAsync(cancellationToken))?.Node != Primary.Name
+            || (await Store.GetAsync(Keys.Primary, cancellationToken))?.Value != wanted)
+        {
+            await Task.Delay(Poll, Time, cancellationToken);
+        }
+
+        return $"{Primary.Name} leads, and {wanted} is published";
+    }
+
+    /// <summary>The agents do the work (<see cref="FormerSlotRule"/>), and finish it even if this step does not.</summary>
+    private async Task<string> ReplaceSlotsAsync(CancellationToken cancellationToken)
+    {
+        var began = Time.GetTimestamp();
+        foreach (var node in All.Where(n => _startedAt[n] is not null))
+        {
+            while ((await ServerOfAsync(node, cancellationToken)).Slots
+                .FirstOrDefault(s => !s.Logical && _formerSlots.Any(former => former.Name == s.Name)) is { } left)
+            {
+                if (Time.GetElapsedTime(began) > 0.9 * (ToNotice + Options.FollowTimeout))
+                {
+                    throw new PgClusterException(
+                        Reason.StepTimeout,
+                        $"{node} still has slot {left.Name}, which retains WAL. The agents keep trying; see their logs. An agent of an older "
+                        + "version does not replace slots: upgrade it with Update-PgDaemon")
+                    {
+                        Target = node,
+                    };
+                }
+
+                await Task.Delay(Poll, Time, cancellationToken);
+            }
+        }
+
+        return $"{FormerSlotNames} dropped";
+    }
+
+    private async Task<string> StreamAsync(TimeSpan budget, CancellationToken cancellationToken)
+    {
+        // Beside servers that ran before, a node without one gets its copy from its own agent, and may take long.
+        var standbys = Others.Where(n => request.New || _startedAt[n] is not null).ToArray();
+        var began = Time.GetTimestamp();
+        while (true)
+        {
+            var primary = await Peers.Node(Primary.Name).GetStatusAsync(cancellationToken);
+            var streaming = primary.Postgres.Standbys.Where(s => s.State == "streaming").Select(s => s.Name).ToHashSet();
+            var missing = standbys.Where(n => !streaming.Contains(n)).ToArray();
+            var changing = missing.Length > 0 ? [] : await ChangingSlotsAsync(standbys, primary.Postgres, cancellationToken);
+            if (missing.Length + changing.Count == 0)
+            {
+                break;
+            }
+
+            if (Time.GetElapsedTime(began) > 0.9 * budget)
+            {
+                throw new PgClusterException(
+                    Reason.StepTimeout,
+                    missing.Length > 0
+                        ? $"{string.Join(", ", missing)} do not stream from {Primary.Name} yet; the log of their agents says why, and they go on trying"
+                        : $"{string.Join(", ", changing)} do not stream through their slots on {Primary.Name} yet; the log of their agents says why, and they go on trying")
+                {
+                    Target = missing.Concat(changing).First(),
+                };
+            }
+
+            await Task.Delay(Poll, Time, cancellationToken);
+        }
+
+        if (request.New)
+        {
+            return $"{string.Join(", ", standbys)} stream";
+        }
+
+        var restarted = (await LookAsync(cancellationToken)).Nodes
+            .Where(n => _startedAt[n.Name] is { } before && n.Survey is { } survey && survey.StartedAt != before).Select(n => n.Name).ToArray();
+        return restarted.Length == 0
+            ? $"{string.Join(", ", standbys)} stream; no server was restarted"
+            : $"{string.Join(", ", standbys)} stream; {string.Join(", ", restarted)} restarted meanwhile";
+    }
+
+    /// <summary>Who streams and will connect once more, through the slot that the primary keeps for it: an operation that came right after would find it gone.</summary>
+    private async Task<IReadOnlyList<string>> ChangingSlotsAsync(IEnumerable<string> standbys, PostgresStatus primary, CancellationToken cancellationToken)
+    {
+        var changing = new List<string>();
+        foreach (var name in standbys.Where(_ => Config.Rejoin.Slots))
+        {
+            if (!primary.Slots.Any(s => s is { Active: true, Logical: false } && s.Name == SlotName.Of(name))
+                && !SlotRule.HasForeignSlot(await ServerOfAsync(name, cancellationToken)))
+            {
+                changing.Add(name);
+            }
+        }
+
+        return changing;
+    }
+}

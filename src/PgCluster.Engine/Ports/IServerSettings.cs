@@ -1,0 +1,14 @@
+using PgCluster.Engine.Rules;
+
+namespace PgCluster.Engine.Ports;
+
+/// <summary>The settings that the agent writes for the local server.</summary>
+internal interface IServerSettings
+{
+    /// <summary>Sets the list of synchronous standbys of this node with a verified reload; an empty value turns waiting off.</summary>
+    Task SetSynchronousStandbysAsync(string value, CancellationToken cancellationToken);
+
+    /// <summary>Writes settings to postgresql.auto.conf, which wins over postgresql.conf, and reads them back after a reload.</summary>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidArgument"/>: a key is not in <see cref="AgentSettings"/>.</exception>
+    Task SetAsync(IReadOnlyDictionary<string, string> settings, CancellationToken cancellationToken);
+}

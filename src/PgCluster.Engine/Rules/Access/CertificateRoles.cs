@@ -1,0 +1,71 @@
+using System.Collections.Frozen;
+using System.Net;
+using PgCluster.Engine.Configuration;
+
+namespace PgCluster.Engine.Rules;
+
+/// <summary>What somebody with a certificate of the cluster's CA may do. Each may do what those before may.</summary>
+internal enum CallerRole
+{
+    /// <summary>Sees how nodes, poolers and daemons are.</summary>
+    Reader,
+
+    /// <summary>A person or script of <c>tls.operators</c>: also changes the cluster, and sees who is connected.</summary>
+    Operator,
+
+    /// <summary>A host of the cluster: also votes and vouches.</summary>
+    Member,
+}
+
+/// <summary>Decides by the names in a certificate. Nothing else tells callers apart: not where they call from, and not what they say of themselves.</summary>
+internal static class CertificateRoles
+{
+    private const string NodeAgent = "pgcluster.v1.NodeAgent/";
+    private const string PoolerKeeper = "pgcluster.v1.PoolerKeeper/";
+    private const string DaemonKeeper = "pgcluster.v1.DaemonKeeper/";
+
+    private static readonly FrozenSet<string> _forReaders = FrozenSet.Create(
+        StringComparer.Ordinal, NodeAgent + "GetStatus", PoolerKeeper + "GetPooler", DaemonKeeper + "ListDaemons", "grpc.health.v1.Health/Check", "grpc.health.v1.Health/Watch",
+        "failover.Failover/health_check", "pgcluster.v1.Diagnostics/GetCertificates", NodeAgent + "InspectServer");
+
+    private static readonly FrozenSet<string> _forMembers = FrozenSet.Create(StringComparer.Ordinal, NodeAgent + "Vote", NodeAgent + "Vouch");
+
+    // They look at what readers may not see, and leave all as it is.
+    private static readonly FrozenSet<string> _looks = FrozenSet.Create(
+        StringComparer.Ordinal, NodeAgent + "GetOpenTransactions", NodeAgent + "GetUnloggedTables", NodeAgent + "GetSessions", NodeAgent + "InspectRejoin", NodeAgent + "Survey", NodeAgent + "WaitForReplay",
+        PoolerKeeper + "PreparePause", PoolerKeeper + "ConfirmTarget", "pgcluster.v1.PacemakerAgent/SimulateMove", "pgcluster.v1.Diagnostics/GetLog");
+
+    /// <summary>Whether certificates have different roles: without <c>tls.operators</c> each commands the cluster.</summary>
+    public static bool AreApart(ClusterConfig config) => config.Tls.Operators.Count > 0;
+
+    /// <summary>The role of a certificate.</summary>
+    /// <param name="names">Its common name, and the names and addresses it is good for.</param>
+    public static CallerRole Of(ClusterConfig config, IReadOnlyCollection<string> names)
+    {
+        if (!AreApart(config))
+        {
+            return CallerRole.Member;
+        }
+
+        var members = config.Nodes.SelectMany(n => new[] { n.Name, n.Host, n.Agent.Host }).Concat(config.Poolers.SelectMany(p => new[] { p.Name, p.Keeper.Host }));
+
+        // Every certificate may be good for the machine it is on: that says of nobody who he is.
+        return names.Where(n => !IsLoopback(n)).Intersect(members, StringComparer.OrdinalIgnoreCase).Any() ? CallerRole.Member
+            : names.Intersect(config.Tls.Operators, StringComparer.OrdinalIgnoreCase).Any() ? CallerRole.Operator
+            : CallerRole.Reader;
+    }
+
+    /// <summary>Whether a certificate with these names may force a failover that can lose acknowledged commits.</summary>
+    public static bool MayLoseData(ClusterConfig config, IReadOnlyCollection<string> names) =>
+        Of(config, names) == CallerRole.Member || names.Intersect(config.Tls.DataLossOperators, StringComparer.OrdinalIgnoreCase).Any();
+
+    /// <summary>The role that a call needs. One that is not named here needs an operator.</summary>
+    /// <param name="method">Service and method, as gRPC has it: <c>pgcluster.v1.NodeAgent/Promote</c>.</param>
+    public static CallerRole Needed(string method) =>
+        _forReaders.Contains(method) ? CallerRole.Reader : _forMembers.Contains(method) ? CallerRole.Member : CallerRole.Operator;
+
+    /// <summary>Whether a call may change something, so that it is worth a line in the log.</summary>
+    public static bool Changes(string method) => !_forReaders.Contains(method) && !_looks.Contains(method);
+
+    private static bool IsLoopback(string name) => name.Equals("localhost", StringComparison.OrdinalIgnoreCase) || (IPAddress.TryParse(name, out var address) && IPAddress.IsLoopback(address));
+}

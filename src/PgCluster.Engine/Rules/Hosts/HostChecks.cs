@@ -1,0 +1,111 @@
+using System.Globalization;
+using PgCluster.Engine.Configuration;
+
+namespace PgCluster.Engine.Rules;
+
+/// <summary>What a host must offer, and what must not be in use on it.</summary>
+/// <param name="PostgresVersion">The major version to install; null when none could be chosen.</param>
+/// <param name="PackageArchitectures">The architectures for which the workstation has the package pgcluster.</param>
+/// <param name="Authority">The SHA-256 of this cluster's CA, by which a host of an earlier run is recognized; null before it exists.</param>
+internal sealed record HostNeeds(int? PostgresVersion, IReadOnlyCollection<string> PackageArchitectures, string? Authority)
+{
+    public bool Pooler { get; init; }
+
+    public bool Etcd { get; init; }
+
+    /// <summary>The port of a server that is to be created; null when the host has its server already.</summary>
+    public int? NewServerPort { get; init; }
+
+    public IEnumerable<int> Ports =>
+    [
+        .. NewServerPort is { } port ? [port] : (int[])[],
+        .. Pooler ? [ClusterBlueprint.PoolerPort] : (int[])[],
+        .. Etcd ? [ClusterBlueprint.EtcdPort, HostTexts.EtcdPeerPort] : (int[])[],
+        Configuration.NodeConfig.UsualAgentPort, Configuration.NodeConfig.UsualHttpPort,
+    ];
+
+    public bool IsFromEarlierRun(HostSurvey host) => Authority is not null && host.Authority == Authority;
+}
+
+/// <summary>Decides whether a host may be set up.</summary>
+internal static class HostChecks
+{
+    public const int OldestPostgres = 14;
+
+    private static readonly TimeSpan LargestClockOffset = TimeSpan.FromMinutes(2);
+
+    /// <summary>Whether the host could be surveyed at all. The other checks need that.</summary>
+    public static PreflightCheck Access(HostSurvey host) => host switch
+    {
+        { Unreachable: { } error } => new("HostReachable", CheckStatus.Failed, $"{host.Target.Destination} cannot be reached by ssh: {error}",
+            $"make 'ssh {host.Target.Destination}' work without a prompt", Reason.HostUnreachable),
+        { Unprivileged: { } error } => new("HostRoot", CheckStatus.Failed, $"the login on {host.Name} cannot become root: {error}",
+            "log in as root, or as a user whose sudo asks for no password (user@host)", Reason.AccessDenied),
+        { IsDebian: false } or { HasSystemd: false } => new("HostSystem", CheckStatus.Failed,
+            $"{host.Name} runs {host.System}{(host.HasSystemd ? "" : " without systemd")}",
+            "use Debian or Ubuntu with systemd, or set the host up by hand", Reason.NotSupportedHere),
+        _ => new("HostSystem", CheckStatus.Passed, $"{host.Name} at {host.Address} runs {host.System}"),
+    };
+
+    public static IEnumerable<PreflightCheck> Run(HostSurvey host, HostNeeds needs)
+    {
+        if (HostPort.IsLoopback(host.Address))
+        {
+            yield return new("HostAddress", CheckStatus.Failed, $"ssh arrives at {host.Name} on the loopback address {host.Address}",
+                $"give the address that the other nodes reach: {host.Name}=ADDRESS", Reason.InvalidArgument);
+        }
+
+        if (host.ClockOffset?.Duration() is not { } offset || offset > LargestClockOffset)
+        {
+            yield return new("HostClock", CheckStatus.Failed,
+                string.Create(CultureInfo.InvariantCulture, $"the clock of {host.Name} differs from this machine's by {host.ClockOffset?.TotalSeconds:0} s"),
+                "synchronize both clocks: certificates and suspensions depend on them");
+        }
+
+        yield return Packages(host, needs);
+        yield return Unused(host, needs);
+    }
+
+    private static PreflightCheck Packages(HostSurvey host, HostNeeds needs)
+    {
+        if (!needs.PackageArchitectures.Contains(host.Architecture))
+        {
+            return new("HostPackages", CheckStatus.Failed, $"this machine has no package pgcluster for {host.Name} ({host.Architecture})",
+                $"run ./build.sh pack on {host.Architecture}, and name the .deb file with -Package", Reason.MissingProgram);
+        }
+
+        if (needs.PostgresVersion is not (>= OldestPostgres and var version) || !host.PostgresVersions.Contains(version))
+        {
+            var offered = host.PostgresVersions.Any() ? $"PostgreSQL {string.Join(", ", host.PostgresVersions)}" : "no PostgreSQL";
+            return new("HostPackages", CheckStatus.Failed,
+                $"the repositories of {host.Name} offer {offered}{(needs.PostgresVersion is { } wanted ? $", and the cluster needs {wanted}" : "")}",
+                $"choose an offered version from {OldestPostgres} on with -PostgresVersion, or add a repository that has yours", Reason.MissingProgram);
+        }
+
+        (string Package, Version Oldest, bool IsNeeded)[] others = [("pgbouncer", new(1, 18), needs.Pooler), ("etcd-server", new(3, 4), needs.Etcd)];
+        return Array.Find(others, other => other.IsNeeded && !(host.Offered(other.Package) >= other.Oldest)) is { Package: not null } lacking
+            ? new("HostPackages", CheckStatus.Failed, $"the repositories of {host.Name} offer no {lacking.Package} {lacking.Oldest} or later",
+                "use a newer release of the operating system, or add a repository", Reason.MissingProgram)
+            : new("HostPackages", CheckStatus.Passed, $"the repositories of {host.Name} offer PostgreSQL {version} and the other packages");
+    }
+
+    private static PreflightCheck Unused(HostSurvey host, HostNeeds needs)
+    {
+        if (needs.IsFromEarlierRun(host))
+        {
+            return new("HostUnused", CheckStatus.Passed, $"{host.Name} has this cluster's certificates from an earlier run");
+        }
+
+        string[] found =
+        [
+            .. host.UsedPaths.Select(path => $"{path} has content"),
+            .. host.Instances.Where(i => i.Port == needs.NewServerPort).Select(i => $"the PostgreSQL instance {i.Name} exists"),
+            .. host.ListeningPorts.Intersect(needs.Ports).Order().Select(port => $"port {port} is in use"),
+        ];
+        return found.Length == 0
+            ? new("HostUnused", CheckStatus.Passed, $"{host.Name} has no data and no service in the way")
+            : new("HostUnused", CheckStatus.Failed, $"on {host.Name}, {string.Join(", ", found)}",
+                "remove what is not needed, or use another host. To keep running servers use New-PgCluster -Adopt; "
+                + "to continue an earlier run, give its folder as -Path", Reason.ForeignServer);
+    }
+}

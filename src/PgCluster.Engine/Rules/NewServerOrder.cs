@@ -1,0 +1,108 @@
+using System.Net;
+using PgCluster.Engine.Configuration;
+
+namespace PgCluster.Engine.Rules;
+
+/// <summary>The first server of a new cluster, as its agent is asked to make it.</summary>
+/// <param name="Operation">Id of the operation it is made for: only what carries it is put in place or removed.</param>
+/// <param name="Locale">initdb's --locale.</param>
+/// <param name="Encoding">initdb's --encoding.</param>
+/// <param name="Settings">Lines of postgresql.conf.</param>
+/// <param name="Access">Lines of pg_hba.conf.</param>
+internal sealed record NewServerOrder(string Operation, string Locale, string Encoding, IReadOnlyList<string> Settings, IReadOnlyList<string> Access)
+{
+    private const int FewestSenders = 10;
+
+    /// <summary>Senders and slots that are left beyond one for each other node: a copy takes two.</summary>
+    private const int Spare = 4;
+
+    /// <summary>The order for a node of a cluster.</summary>
+    public static NewServerOrder For(ClusterConfig config, NodeConfig node, string operation, string locale, string encoding) =>
+        new NewServerOrder(operation, locale, encoding, SettingsOf(config, node), NewServerAccess.Of(config));
+
+    private static string[] SettingsOf(ClusterConfig config, NodeConfig node)
+    {
+        var senders = Math.Max(FewestSenders, config.Nodes.Count + Spare);
+        return
+        [
+            $"port = {Text(node.Port)}",
+
+            // The copies take these lines over, each on a host of its own: an address of this one would be wrong there.
+            $"listen_addresses = '{(HostPort.IsLoopback(node.Host) ? node.Host : "*")}'",
+            "wal_level = replica",
+            "hot_standby = on",
+            "wal_log_hints = on",
+            $"max_wal_senders = {Text(senders)}",
+            $"max_replication_slots = {Text(senders)}",
+
+            // With the default of 5 s a standby may come back that late after its primary did, and commits wait for it.
+            "wal_retrieve_retry_interval = 200ms",
+            "password_encryption = 'scram-sha-256'",
+            .. QuorumCommit(config),
+            .. Tls(config),
+        ];
+
+        static string Text(int number) => number.ToString(System.Globalization.CultureInfo.InvariantCulture);
+    }
+
+    private static string[] Tls(ClusterConfig config) => NewServerAccess.HasTls(config)
+        ? ["ssl = on", $"ssl_cert_file = {Literal(config.Tls.CertFile)}", $"ssl_key_file = {Literal(config.Tls.KeyFile)}"]
+        : [];
+
+    private static string Literal(string value) =>
+        $"'{value.Replace("\\", "\\\\", StringComparison.Ordinal).Replace("'", "''", StringComparison.Ordinal)}'";
+
+    /// <summary>In the other modes the leader writes the list. Every node gets this line, and a primary's own name does not count.</summary>
+    private static string[] QuorumCommit(ClusterConfig config) =>
+        config.Synchronous.Mode == SynchronousMode.Manual && config.Nodes.Where(n => !n.NoFailover).Select(n => n.Name).ToArray() is { Length: > 1 } names
+            ? [$"synchronous_standby_names = '{new SynchronousList(SynchronousMethod.Any, 1, names).Text}'"]
+            : [];
+}
+
+/// <summary>
+/// pg_hba.conf of a new cluster: over its sockets who the operating system says one is, over the network the hosts of the configuration, with a password. Without a password
+/// file nobody has a password, which only does where all nodes are on one machine.
+/// </summary>
+internal static class NewServerAccess
+{
+    /// <summary>True when roles have passwords: the configuration names the file that has them.</summary>
+    public static bool HasPasswords(ClusterConfig config) => config.Postgres.PasswordFile.Length > 0;
+
+    /// <summary>True when the nodes verify each other's servers, which then use the agents' certificates from their first start.</summary>
+    public static bool HasTls(ClusterConfig config) => config.Tls.Enabled && config.Postgres.CaFile.Length > 0;
+
+    /// <summary>The lines for postgres.allow_from, which PgBouncer reads in the same way.</summary>
+    public static IEnumerable<string> OfApplications(ClusterConfig config, bool tls) =>
+        config.Postgres.AllowFrom.Select(network => $"{(tls ? "hostssl" : "host")} all all {HostPort.NetworkOf(network)} scram-sha-256");
+
+    /// <summary>The lines that admit the agent and the standby of a host, for a pg_hba.conf that exists already.</summary>
+    public static IEnumerable<string> OfMember(PostgresConfig config, string host) =>
+    [
+        $"host all {Quote(config.User)} {Address(host)} scram-sha-256",
+        $"host replication {Quote(config.ReplicationUser)} {Address(host)} scram-sha-256",
+    ];
+
+    /// <summary>The line that admits the pooler of a host there.</summary>
+    public static string OfPooler(string host) => $"host all all {Address(host)} scram-sha-256";
+
+    /// <summary>Its lines.</summary>
+    public static IReadOnlyList<string> Of(ClusterConfig config)
+    {
+        var method = HasPasswords(config) ? "scram-sha-256" : "trust";
+        var nodes = config.Nodes.Select(n => n.Host).Prepend("::1").Prepend("127.0.0.1").Select(Address).Distinct(StringComparer.Ordinal).ToArray();
+        var poolers = config.Poolers.Select(p => p.Host).Select(Address).Except(nodes, StringComparer.Ordinal).ToArray();
+        return
+        [
+            $"local all all {(HasPasswords(config) ? "peer" : "trust")}",
+            .. nodes.Concat(poolers).Select(host => $"host all all {host} {method}"),
+            .. nodes.Select(host => $"host replication {Quote(config.Postgres.ReplicationUser)} {host} {method}"),
+            .. OfApplications(config, HasTls(config)),
+        ];
+    }
+
+    private static string Address(string host) => IPAddress.TryParse(host, out var address)
+        ? $"{address}/{(address.AddressFamily == System.Net.Sockets.AddressFamily.InterNetworkV6 ? "128" : "32")}"
+        : host;
+
+    private static string Quote(string role) => $"\"{role.Replace("\"", "\"\"", StringComparison.Ordinal)}\"";
+}

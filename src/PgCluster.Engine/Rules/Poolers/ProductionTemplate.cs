@@ -1,0 +1,113 @@
+using System.Globalization;
+using System.Net;
+using PgCluster.Engine.Configuration;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Rules;
+
+/// <summary>Generates the PgBouncer template of a production host.</summary>
+internal static class ProductionTemplate
+{
+    /// <summary>max_client_conn. PgBouncer's service needs a higher limit of open files.</summary>
+    public const int MaxClients = 5000;
+
+    /// <summary>The first line of the template, and so of every file that is generated from it.</summary>
+    public const string Heading = "; The proxy generates PgBouncer's configuration from the template. Edit the template, not the generated file.";
+
+    private const int DefaultPoolSize = 20;
+
+    // All poolers together stay below PostgreSQL's default max_connections of 100, with room for agents and operators.
+    private const int ServerConnections = 80;
+
+    /// <summary>The auth_file that the template names: userlist.txt in the directory of poolers.config_file.</summary>
+    public static string AuthFile(PoolerConfig pooler) => BesideConfig(pooler, "userlist.txt");
+
+    /// <summary>The auth_hba_file that the template names: pg_hba.conf in the directory of poolers.config_file.</summary>
+    public static string HbaFile(PoolerConfig pooler) => BesideConfig(pooler, "pg_hba.conf");
+
+    /// <summary>The template's text.</summary>
+    /// <param name="config">The configuration as loaded on the pooler's host, so that its paths are absolute.</param>
+    /// <param name="pooler">One of its poolers.</param>
+    /// <param name="version">The installed PgBouncer's version, for example 1.18.0. PgBouncer does not start with an unknown setting.</param>
+    /// <exception cref="PgClusterException"><see cref="Reason.InvalidConfiguration"/>: PgBouncer cannot serve postgres.database.</exception>
+    public static string Text(ClusterConfig config, PoolerConfig pooler, string version) =>
+        string.Join('\n', Lines(config, pooler, version)) + "\n";
+
+    /// <summary>
+    /// The configuration that PgBouncer runs with until the proxy knows the primary; it points to the first node. Without any database,
+    /// the keeper could not see that nothing is paused, and PgBouncer would log its RESUME as an error.
+    /// </summary>
+    /// <inheritdoc cref="Text"/>
+    public static string FirstConfig(ClusterConfig config, PoolerConfig pooler, string version) => Text(config, pooler, version)
+        .Replace("{{.Host}}", config.Nodes[0].Host, StringComparison.Ordinal)
+        .Replace("{{.Port}}", config.Nodes[0].Port.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal)
+        .Replace("{{.Database}}", config.Postgres.Database, StringComparison.Ordinal);
+
+    /// <summary>The settings that close idle connections to a lost host before another node is promoted.</summary>
+    public static string[] Keepalives(TimeSpan leaderTtl) =>
+        ["tcp_keepalive = 1", Setting("tcp_keepidle", Math.Max(1, (long)leaderTtl.TotalSeconds / 2)), "tcp_keepintvl = 1", "tcp_keepcnt = 3"];
+
+    /// <summary>The settings that keep clients' prepared statements; none for a PgBouncer that cannot.</summary>
+    public static string[] PreparedStatements(string version) => KeepsPreparedStatements(version) ? ["max_prepared_statements = 200"] : [];
+
+    /// <summary>True from PgBouncer 1.21 on, which can keep prepared statements in a transaction pool.</summary>
+    public static bool KeepsPreparedStatements(string version) => PoolerSetup.IsAtLeast(version, 1, 21);
+
+    private static string[] Lines(ClusterConfig config, PoolerConfig pooler, string version) =>
+    [
+        Heading,
+        "[databases]",
+        DatabaseKey(config.Postgres.Database) + " = host={{.Host}} port={{.Port}} dbname={{.Database}}",
+        "",
+        "[pgbouncer]",
+        $"listen_addr = {(IPAddress.TryParse(pooler.Host, out var address) && IPAddress.IsLoopback(address) ? pooler.Host : "*")}",
+        Setting("listen_port", pooler.Port),
+        .. If(pooler.SocketDirectory.Length > 0, $"unix_socket_dir = {pooler.SocketDirectory}"),
+        "",
+        "; Each role needs a line in auth_file. With auth_query, logins would wait during a pause and time out.",
+        "auth_type = hba",
+        $"auth_hba_file = {HbaFile(pooler)}",
+        $"auth_file = {AuthFile(pooler)}",
+        $"admin_users = {pooler.User}",
+        .. If(
+            config.Tls.Enabled,
+            "client_tls_sslmode = require",
+            $"client_tls_cert_file = {config.Tls.CertFile}",
+            $"client_tls_key_file = {config.Tls.KeyFile}"),
+        .. If(config.Postgres.CaFile.Length > 0, "server_tls_sslmode = verify-full", $"server_tls_ca_file = {config.Postgres.CaFile}"),
+        "",
+        "pool_mode = transaction",
+        Setting("max_client_conn", MaxClients),
+        "; For each role. PostgreSQL's max_connections must cover the pools of all poolers.",
+        Setting("default_pool_size", Math.Clamp(ServerConnections / Math.Max(1, config.Poolers.Count), 1, DefaultPoolSize)),
+        "ignore_startup_parameters = extra_float_digits",
+        .. PreparedStatements(version),
+        "",
+        "; Connect to a new primary at once, and detect a lost host within leader.ttl.",
+        "server_login_retry = 0.1",
+        Setting("tcp_user_timeout", (long)Math.Round(0.75 * config.Leader.Ttl.TotalMilliseconds)),
+        .. Keepalives(config.Leader.Ttl),
+        "; Longer than any pause (failover.pause_expiry).",
+        Setting("query_wait_timeout", Math.Max(120, 2 * (long)Math.Ceiling(config.Failover.PauseExpiry.TotalSeconds))),
+        .. If(PoolerSetup.IsAtLeast(version, 1, 25), "query_wait_notify = 0"),
+        "",
+        "log_connections = 0",
+        "log_disconnections = 0",
+        "log_stats = 0",
+    ];
+
+    // PgBouncer 1.18 has no way to quote a key.
+    private static string DatabaseKey(string name) =>
+        name != PoolerDatabase.ConsoleName && name.All(c => char.IsAsciiLetterOrDigit(c) || c is '_' or '.' or '-')
+            ? name
+            : throw new PgClusterException(
+                Reason.InvalidConfiguration,
+                $"PgBouncer cannot serve a database named {TomlText.Quote(name)}; "
+                + "set postgres.database to a name of letters, digits and _ . - other than pgbouncer") { Target = name };
+
+    private static string BesideConfig(PoolerConfig pooler, string name) => pooler.ConfigFile[..(pooler.ConfigFile.LastIndexOf('/') + 1)] + name;
+
+    private static string[] If(bool condition, params string[] lines) => condition ? lines : [];
+
+    private static string Setting(string name, long value) => string.Create(CultureInfo.InvariantCulture, $"{name} = {value}");
+}

@@ -1,0 +1,147 @@
+using System.Globalization;
+using PgCluster.Engine.State;
+
+namespace PgCluster.Engine.Rules;
+
+/// <summary>
+/// The quorum rule: whether a standby has every commit that the last leader acknowledged. Elections, forced failovers, crash handling
+/// and the durability test all ask this class.
+/// </summary>
+/// <remarks>
+/// An acknowledged commit is on at least W of the N synchronous standbys. If R of the N have no more WAL than the candidate, a commit
+/// that the candidate lacks can be only on the other N - R, which are fewer than W as soon as R + W > N. Every policy on record must
+/// be met, because a commit may have been acknowledged under any of them.
+/// </remarks>
+/// <param name="recorded">The synchronous policies on record; null when there is none.</param>
+/// <param name="last">The record of the last leader; null when it is unknown.</param>
+/// <param name="nodes">Every node with its server; null for a node whose agent did not answer.</param>
+internal sealed class CommitQuorum(
+    SynchronousPolicyRecord? recorded, LastLeader? last, IReadOnlyList<(string Name, PostgresStatus? Server)> nodes)
+{
+    /// <summary>True when etcd is known to have gone back in time, and no leader has written the records since.</summary>
+    public bool RecordsAreOutdated { get; init; }
+
+    /// <summary>R: how many of <paramref name="standbys"/> must be asked when a commit waits for <paramref name="count"/> of them.</summary>
+    public static int VotesNeeded(int standbys, int count) => count == 0 ? 0 : Math.Max(1, standbys - count + 1);
+
+    /// <summary>True for a standby that runs and belongs to the agent: only such a server knows how much WAL it has.</summary>
+    public static bool IsStandby(PostgresStatus? server) =>
+        server is { Role: NodeRole.Standby, State: NodeState.Running or NodeState.NotStreaming, Restoring: false };
+
+    /// <summary>The WAL that as many standbys as a commit waits for have replayed; null when commits wait for none, or too few stream.</summary>
+    public static Lsn? Replicated(string name, PostgresStatus primary, IReadOnlyCollection<string> nodes)
+    {
+        // Not the flush position, which may lie inside a record: a standby that is restarted then reports less.
+        var policy = SynchronousPolicyRecord.Parse(name, primary.Timeline, primary.SynchronousStandbyNames);
+        return policy.Count == 0 ? null : policy.Members(nodes)
+            .Select(member => primary.Standbys
+                .Where(s => s.State == "streaming" && s.Name.Equals(member, StringComparison.OrdinalIgnoreCase) && s.ReplayLsn <= primary.FlushLsn)
+                .Min(s => s.ReplayLsn))
+            .OrderDescending().ElementAtOrDefault(policy.Count - 1);
+    }
+
+    /// <summary>What is known of the commits that the standby <paramref name="candidate"/> has.</summary>
+    public QuorumProof Judge(string candidate)
+    {
+        if (nodes.FirstOrDefault(n => n.Name == candidate).Server is not { } server)
+        {
+            return Doubt($"the agent of {candidate} does not answer");
+        }
+
+        if (recorded is null)
+        {
+            return Doubt($"{last?.Node ?? "the last primary"} has not recorded which standbys its commits waited for");
+        }
+
+        var position = WalPosition.Of(server);
+        var known = new[] { recorded.Timeline, last?.Timeline ?? 0, last?.ReplacedTimeline ?? 0 }.Max();
+        if (RecordsAreOutdated || Others(candidate, server).Select(n => n.Server).Append(server).Any(s => s?.Timeline > known))
+        {
+            return WithoutRecords(candidate, server);
+        }
+
+        if (last is not null && recorded.Primary != last.Node)
+        {
+            return Doubt($"{last.Node} was the last leader, and the synchronous policy on record is that of {recorded.Primary}");
+        }
+
+        var open = recorded.InForce.Where(p => !IsSettled(p, candidate, position)).ToArray();
+        var counts = open.Where(p => p.Count > 0).Select(p => Count(p, candidate, position)).ToArray();
+        string[] doubts = [.. counts.Where(c => !c.Met).Select(c => c.Text)];
+        if (doubts.Length == 0 && position.Lsn < last?.Replicated)
+        {
+            return Doubt($"synchronous standbys had the WAL up to {last.Replicated}, and {candidate} has it only up to {position.Lsn}");
+        }
+
+        return new(doubts, open.FirstOrDefault(p => p.Count == 0)?.Primary, last?.DurabilityGaps ?? [], counts.Length == 0
+            ? $"{candidate} has the WAL of every recorded synchronous policy"
+            : string.Join("; ", counts.Select(c => c.Text)));
+    }
+
+    private static QuorumProof Doubt(string why) => new([why], null, [], why);
+
+    /// <summary>A promotion has proved where the policy's commits end, or the candidate wrote them and its disk has not gone back.</summary>
+    private bool IsSettled(SynchronousPolicyRecord policy, string candidate, WalPosition position) =>
+        (policy.EndsAt is { } end && position.Contains(end))
+        || (policy.Primary == candidate && !HasGoneBack(candidate, position));
+
+    /// <summary>True for the last leader when it has less WAL than it had flushed. It may also have lost what it confirmed as a standby.</summary>
+    private bool HasGoneBack(string name, WalPosition position) => last?.Node == name && position.Lsn < last.Flushed;
+
+    private (bool Met, string Text) Count(SynchronousPolicyRecord policy, string candidate, WalPosition position)
+    {
+        var members = policy.Members([.. nodes.Select(n => n.Name)]);
+        var needed = VotesNeeded(members.Count, policy.Count);
+        var votes = nodes.Count(n => members.Contains(n.Name) && n.Server is { } server
+            && (IsStandby(server)
+                ? !WalPosition.Of(server).IsAheadOf(position) && !HasGoneBack(n.Name, WalPosition.Of(server))
+                : NeverStreamedUnder(policy, n.Name, server)));
+        return (votes >= needed, string.Create(
+            CultureInfo.InvariantCulture,
+            $"a commit of {policy.Primary} was on {policy.Count} of {string.Join(", ", members)}; "
+            + $"{needed} of them have to answer and have no more than {candidate}, {votes} do"));
+    }
+
+    /// <summary>A former primary that has been down since before the policy began has acknowledged nothing under it.</summary>
+    private bool NeverStreamedUnder(SynchronousPolicyRecord policy, string name, PostgresStatus server) =>
+        server is { Role: NodeRole.Primary, State: NodeState.Stopped or NodeState.Crashed, Timeline: > 0 }
+        && server.Timeline < policy.Timeline
+        && recorded!.InForce.TakeWhile(newer => !ReferenceEquals(newer, policy)).All(newer => newer.Primary != name);
+
+    /// <summary>Outdated records say nothing of where a commit is, so every node must be known to have no more than the candidate.</summary>
+    private QuorumProof WithoutRecords(string candidate, PostgresStatus own)
+    {
+        const string Outdated = "the records in etcd are older than the servers";
+        var position = WalPosition.Of(own);
+        string[] unknown = [.. Others(candidate, own).Where(n => !HasNoMore(n.Server)).Select(n => n.Name)];
+        return unknown.Length == 0
+            ? new([], null, [], $"{Outdated}, and no node has more WAL than {candidate}")
+            : Doubt($"{Outdated}, and {string.Join(", ", unknown)} may have more WAL than {candidate}");
+
+        bool HasNoMore(PostgresStatus? server) => IsStandby(server)
+            ? !WalPosition.Of(server!).IsAheadOf(position)
+            : server is { Data: DataDirectoryState.Empty }
+                || (server is { Role: NodeRole.Primary, State: NodeState.Stopped or NodeState.Crashed } && server.Timeline < own.Timeline);
+    }
+
+    /// <summary>The other nodes, without those whose data directory belongs to another cluster.</summary>
+    private IEnumerable<(string Name, PostgresStatus? Server)> Others(string candidate, PostgresStatus own) =>
+        nodes.Where(n => n.Name != candidate && (n.Server?.SystemIdentifier ?? own.SystemIdentifier) == own.SystemIdentifier);
+}
+
+/// <summary>What <see cref="CommitQuorum"/> knows of a candidate.</summary>
+/// <param name="Doubts">Why it may lack a commit that waited for synchronous standbys; empty when it has all of those.</param>
+/// <param name="AcknowledgedAlone">The primary whose commits waited for no standby and may be missing; null when there is none.</param>
+/// <param name="Gaps">Settings by which a commit may have been acknowledged although the policy was not met.</param>
+/// <param name="Evidence">The count of the votes, in words.</param>
+internal sealed record QuorumProof(IReadOnlyList<string> Doubts, string? AcknowledgedAlone, IReadOnlyList<string> Gaps, string Evidence)
+{
+    /// <summary>True when the candidate has every acknowledged commit.</summary>
+    public bool IsComplete => Risk is null;
+
+    /// <summary>Why the candidate may lack an acknowledged commit; null when it has all of them.</summary>
+    public string? Risk => Doubts.Count > 0 ? string.Join("; ", Doubts)
+        : AcknowledgedAlone is { } primary ? $"commits of {primary} waited for no standby"
+        : Gaps.Count > 0 ? $"not every commit waited for a standby: {string.Join("; ", Gaps)}"
+        : null;
+}

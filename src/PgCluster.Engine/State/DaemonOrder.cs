@@ -1,0 +1,52 @@
+using System.Globalization;
+using System.Text.Json;
+
+namespace PgCluster.Engine.State;
+
+/// <summary>What a daemon is told to do.</summary>
+/// <param name="Kind">What.</param>
+/// <param name="DrainTimeout">How long connections of the one that ends may go on; null for its agent.drain_timeout.</param>
+internal sealed record DaemonOrder(DaemonOrderKind Kind, TimeSpan? DrainTimeout = null)
+{
+    public string ToJson() => JsonSerializer.Serialize(this, EngineJson.Default.DaemonOrder);
+
+    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    public static DaemonOrder? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.DaemonOrder);
+}
+
+/// <summary>What a daemon can be told.</summary>
+internal enum DaemonOrderKind
+{
+    /// <summary>To start the one that follows it, by its own program and arguments.</summary>
+    Upgrade = 0,
+
+    /// <summary>To start one that takes over as far as it can without doing it.</summary>
+    Rehearse,
+
+    /// <summary>To end as it does at a SIGTERM.</summary>
+    Stop,
+
+    /// <summary>To let what its clients have begun come to its end, and then to end as it does at a SIGTERM.</summary>
+    Drain,
+}
+
+/// <summary>Whether a daemon may be told something. Pure.</summary>
+internal static class DaemonOrderRule
+{
+    /// <summary>Why not; null when it may.</summary>
+    public static PgClusterException? Refusal(ClusterDaemon daemon, DaemonOrderKind kind)
+    {
+        var who = string.Create(CultureInfo.InvariantCulture, $"{daemon.Name} (pid {daemon.Pid} on {daemon.Machine})");
+        return (daemon, kind) switch
+        {
+            ({ State: not DaemonState.Running }, _) => Refused(Reason.PlanStale, $"{who} is {daemon.State}: only one that is Running is told anything"),
+            ({ CanBeFollowed: false }, DaemonOrderKind.Upgrade or DaemonOrderKind.Rehearse) => Refused(
+                Reason.NotSupportedHere, $"{who} gives its sockets to nobody: set agent.handoff_directory in its configuration and restart it once"),
+            ({ CanBeFollowed: false }, DaemonOrderKind.Drain) => Refused(Reason.NotSupportedHere, $"{who} has no agent.handoff_directory and hears nothing but signals: stop it without a drain"),
+            ({ Unit: { } unit }, DaemonOrderKind.Stop or DaemonOrderKind.Drain) => Refused(Reason.NotSupportedHere, $"systemd would start {who} again: systemctl stop {unit} there ends it"),
+            _ => null,
+        };
+
+        PgClusterException Refused(Reason reason, string why) => new(reason, why) { Target = daemon.Name };
+    }
+}

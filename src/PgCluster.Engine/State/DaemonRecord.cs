@@ -1,0 +1,12 @@
+using System.Text.Json;
+
+namespace PgCluster.Engine.State;
+
+/// <summary>A daemon as it writes itself down: <see cref="ClusterDaemon"/> as JSON.</summary>
+internal static class DaemonRecord
+{
+    public static string ToJson(ClusterDaemon daemon) => JsonSerializer.Serialize(daemon, EngineJson.Default.ClusterDaemon);
+
+    /// <summary>Reads <see cref="ToJson"/>'s text; null when it is not that.</summary>
+    public static ClusterDaemon? FromJson(string json) => EngineJson.Read(json, EngineJson.Default.ClusterDaemon);
+}

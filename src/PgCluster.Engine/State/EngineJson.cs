@@ -1,0 +1,69 @@
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace PgCluster.Engine.State;
+
+/// <summary>
+/// The JSON of what is stored in etcd or sent to a peer: names in snake case, enums by name. Unknown properties are ignored, and
+/// <see cref="UnknownValues"/> says how an unknown enum value reads.
+/// </summary>
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.SnakeCaseLower,
+    UseStringEnumConverter = true,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
+    Converters = [typeof(LsnJsonConverter), typeof(UnknownValues)])]
+[JsonSerializable(typeof(NodeReport))]
+[JsonSerializable(typeof(NodeInspection))]
+[JsonSerializable(typeof(ClusterEvent))]
+[JsonSerializable(typeof(PoolerInfo))]
+[JsonSerializable(typeof(PoolerRestart))]
+[JsonSerializable(typeof(OperationReport))]
+[JsonSerializable(typeof(OperationDecision))]
+[JsonSerializable(typeof(SynchronousPolicyRecord))]
+[JsonSerializable(typeof(State.LeaderRecord))]
+[JsonSerializable(typeof(State.LastLeader))]
+[JsonSerializable(typeof(State.LeaderHeartbeat))]
+[JsonSerializable(typeof(State.HealthReport))]
+[JsonSerializable(typeof(State.ProxyReport))]
+[JsonSerializable(typeof(State.Redirect))]
+[JsonSerializable(typeof(ClusterSuspension))]
+[JsonSerializable(typeof(NodeSuspension))]
+[JsonSerializable(typeof(State.RejoinSituation))]
+[JsonSerializable(typeof(State.ClusterIdentity))]
+[JsonSerializable(typeof(State.MemberRecord))]
+[JsonSerializable(typeof(State.NodeSurvey))]
+[JsonSerializable(typeof(State.LockHolder))]
+[JsonSerializable(typeof(State.LockRecord))]
+[JsonSerializable(typeof(string))]
+[JsonSerializable(typeof(State.RoleRecord))]
+[JsonSerializable(typeof(RolePlan))]
+[JsonSerializable(typeof(ClusterDaemon))]
+[JsonSerializable(typeof(State.DaemonOrder))]
+internal sealed partial class EngineJson : JsonSerializerContext
+{
+    /// <summary>Reads what was written as JSON; null when it is not that, or nothing.</summary>
+    internal static T? Read<T>(string? json, JsonTypeInfo<T> type)
+        where T : class
+    {
+        try
+        {
+            return json is null ? null : JsonSerializer.Deserialize(json, type);
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Reads a record that decides about leadership; null only when its key is absent.</summary>
+    /// <exception cref="PgClusterException"><see cref="PgCluster.Reason.NotSupportedHere"/>: the key exists and cannot be parsed.</exception>
+    internal static T? ReadOrRefuse<T>(StoreEntry? entry, JsonTypeInfo<T> type)
+        where T : class => entry is null ? null : Read(entry.Value, type) ?? throw new PgClusterException(
+        PgCluster.Reason.NotSupportedHere,
+        $"the etcd key {entry.Key} cannot be read by this version: a newer version wrote it, or it was edited by hand")
+    {
+        Target = entry.Key,
+        Remedy = "Upgrade PgCluster on this host, or restore the key's previous value.",
+    };
+}

@@ -1,0 +1,21 @@
+using System.Globalization;
+
+namespace PgCluster.Engine.State;
+
+/// <summary>A position in the WAL of a timeline.</summary>
+internal sealed record WalPosition(int Timeline, Lsn Lsn)
+{
+    /// <summary>Orders positions by timeline, then by LSN.</summary>
+    public static IComparer<WalPosition> Order { get; } =
+        Comparer<WalPosition>.Create((x, y) => (x.Timeline, x.Lsn).CompareTo((y.Timeline, y.Lsn)));
+
+    /// <summary>Where a server's WAL ends, as far as its status says.</summary>
+    public static WalPosition Of(PostgresStatus server) => new(server.Timeline, server.Lsn ?? Lsn.Zero);
+
+    public bool IsAheadOf(WalPosition other) => Order.Compare(this, other) > 0;
+
+    /// <summary>True when a server at this position has all WAL up to <paramref name="other"/>. A later timeline alone does not prove that.</summary>
+    public bool Contains(WalPosition other) => Timeline >= other.Timeline && Lsn >= other.Lsn;
+
+    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Lsn} on timeline {Timeline}");
+}

@@ -1,0 +1,36 @@
+namespace PgCluster.Engine.State;
+
+/// <summary>What would keep a running server from reloading, starting or following another node. Gathered on request only.</summary>
+/// <param name="ConfigurationErrors">Errors in its configuration files, each with file and line where PostgreSQL names them.</param>
+/// <param name="ConfigurationUnread">Why the files could not be checked completely; null when they were.</param>
+/// <param name="Connections">One replication connection to each node that the caller named.</param>
+/// <param name="FileSystems">The file systems of the data directory and of pg_wal.</param>
+internal sealed record NodeInspection(
+    IReadOnlyList<string> ConfigurationErrors,
+    string? ConfigurationUnread,
+    IReadOnlyList<ConnectionTrial> Connections,
+    IReadOnlyList<FileSystemSpace> FileSystems)
+{
+    /// <summary>The longest time that one connection attempt, or the check of the configuration files, may take.</summary>
+    public static readonly TimeSpan StepTimeout = TimeSpan.FromSeconds(10);
+
+    /// <summary>Null when an agent of an earlier version answers.</summary>
+    public NextStart? NextStart { get; init; }
+}
+
+/// <summary>An attempt to connect as the server's WAL receiver would.</summary>
+/// <param name="Node">The node connected to.</param>
+/// <param name="Tried">False when no attempt could be made.</param>
+/// <param name="Error">libpq's message, or why there was no attempt; null when the connection succeeded.</param>
+internal sealed record ConnectionTrial(string Node, bool Tried, string? Error);
+
+/// <summary>The file system that holds a directory.</summary>
+/// <param name="Directory">The directory.</param>
+/// <param name="Size">Its size in bytes; 0 when unknown.</param>
+/// <param name="Available">Bytes that the server may still use.</param>
+internal sealed record FileSystemSpace(string Directory, long Size, long Available);
+
+/// <summary>The unlogged tables and sequences that are not empty. A failover empties them, because they are not replicated.</summary>
+/// <param name="Names">DATABASE.SCHEMA.NAME of each.</param>
+/// <param name="Unread">Databases that could not be searched, each with the error.</param>
+internal sealed record UnloggedTables(IReadOnlyList<string> Names, IReadOnlyList<string> Unread);
