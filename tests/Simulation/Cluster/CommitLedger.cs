@@ -16,6 +16,9 @@ internal sealed class CommitLedger(World world, IEnumerable<Server> servers, boo
     /// <summary>False while the configuration lets an automatic failover lose commits.</summary>
     public bool IsStrict { get; set; } = isSynchronous;
 
+    /// <summary>A primary that another program has started on old data. Its commits are not the cluster's.</summary>
+    public Server? Intruder { get; set; }
+
     public int Commits { get; private set; }
 
     /// <summary>How often commits were lost, whether or not the configuration allows that.</summary>
@@ -24,6 +27,11 @@ internal sealed class CommitLedger(World world, IEnumerable<Server> servers, boo
     public void Opened(Server primary)
     {
         VerifyOneWriter();
+        if (primary == Intruder)
+        {
+            return;
+        }
+
         _opened = (primary, primary.Files.Wal);
         if (_latest is { } latest && !primary.Files.Wal.Contains(latest))
         {
@@ -36,6 +44,11 @@ internal sealed class CommitLedger(World world, IEnumerable<Server> servers, boo
 
     public void Acknowledged(Server primary, WalRecord commit)
     {
+        if (primary == Intruder)
+        {
+            return;
+        }
+
         Commits++;
         if (_opened is var (newest, wal) && newest != primary && !wal.Contains(commit))
         {

@@ -18,6 +18,7 @@ internal static class OperatorActions
         new("new-primary-lost", LoseNewPrimaryAsync) { Outage = Seconds(45) },
         new("started-by-hand", StartByHandAsync),
         new("restarted-by-hand", RestartByHandAsync) { OnlyAlone = true, Outage = Seconds(8) },
+        new("restored-by-hand", RestoreByHandAsync) { OnlyAlone = true, DestroysState = true },
     ];
 
     private static bool IsAutomatic(ClusterSetup setup) => setup.Config.Failover.Mode == FailoverMode.Automatic;
@@ -75,18 +76,44 @@ internal static class OperatorActions
         return Task.CompletedTask;
     }
 
-    /// <summary>pg_ctl restart in a suspended cluster, as the manual advises for work by hand.</summary>
-    private static async Task RestartByHandAsync(Scene scene)
+    private static Task RestartByHandAsync(Scene scene) => WhileSuspendedAsync(scene, scene.Victim.Server, async server =>
     {
-        var (admin, server) = (scene.Cluster.Operator, scene.Victim.Server);
+        _ = server.Postmaster ?? server.Spawn();
+        await scene.HoldAsync();
+    });
+
+    /// <summary>The steps of docs/failures.md. The server pauses at its target until the DBA ends the recovery.</summary>
+    private static Task RestoreByHandAsync(Scene scene) => WhileSuspendedAsync(scene, scene.Cluster.Primary!.Server, async server =>
+    {
+        var target = server.Files.Wal.Previous!.Previous!.Previous!;
+        scene.Cluster.Ledger.Forgive(target.End);
+        server.Disk.Files = server.Files with { Wal = target, Checkpoint = target.LastCheckpoint, Signal = Signal.Recovery };
+        var restore = server.Spawn();
+        await scene.WaitAsync(Seconds(5), Seconds(30));
+        if (restore is not { Process.IsAlive: true, Phase: Phase.Standby } || server.Files.Signal != Signal.Recovery)
+        {
+            scene.World.Fail($"the agent of {server.Name} has interfered with a restore");
+        }
+
+        restore.Promote(leastTimeline: 0);
+        var since = scene.World.Now;
+        if (!await scene.World.UntilAsync(() => scene.Cluster.FindDamage(since) is null && scene.Cluster.Primary!.Server == server, Seconds(90)))
+        {
+            scene.World.Fail($"after a restore, {scene.Cluster.FindDamage(since)}");
+        }
+    });
+
+    /// <summary>Suspends the cluster and stops a server, as the manual advises for work by hand.</summary>
+    private static async Task WhileSuspendedAsync(Scene scene, Server server, Func<Server, Task> work)
+    {
+        var admin = scene.Cluster.Operator;
         await admin.RunAsync(async (scope, _) =>
             await Suspension.BeginAsync(scope.Store, scope.Config, "dba", "work", Seconds(600), false, scope.Time, default) is not null);
         await scene.WaitAsync(Seconds(2), Seconds(4));
         server.Postmaster?.Shutdown();
         await scene.World.UntilAsync(() => server.Postmaster is null, Seconds(60));
         await scene.WaitAsync(Ms(10), Seconds(1));
-        _ = server.Postmaster ?? server.Spawn();
-        await scene.HoldAsync();
+        await work(server);
         await admin.RunAsync(async (scope, _) => await Suspension.EndAsync(scope.Store, scope.Config, "dba", false, scope.Time, default) is null);
     }
 }

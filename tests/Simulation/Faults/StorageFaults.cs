@@ -12,6 +12,7 @@ internal static class StorageFaults
         new("etcd-restored", RestoreEtcdAsync) { DestroysState = true },
         new("disk-restored", scene => ReplaceDiskAsync(scene, scene.Snapshots.PickDisk(scene.Victim))) { DestroysState = true },
         new("disk-lost", scene => ReplaceDiskAsync(scene, null)) { DestroysState = true },
+        new("old-disk-started-at-boot", StartOldDiskAsync) { DestroysState = true, OnlyAlone = true },
     ];
 
     private static Task LoseQuorumAsync(Scene scene)
@@ -34,6 +35,26 @@ internal static class StorageFaults
         scene.Cluster.Etcd.Process.Kill();
         await scene.WaitAsync(Seconds(10), Seconds(30));
         restore();
+    }
+
+    /// <summary>The primary's host reboots within its lease with an old disk, and a service starts PostgreSQL before the agent runs.</summary>
+    private static async Task StartOldDiskAsync(Scene scene)
+    {
+        var primary = scene.Cluster.Primary!;
+        var old = primary.Server.Files with { };
+        await scene.WaitAsync(Seconds(8), Seconds(12));
+        await HostFaults.WhileOffAsync(primary, async () => await scene.WaitAsync(Seconds(1), Seconds(2)));
+        primary.Agent!.Process.Kill();
+        (primary.Server.Disk.Files, scene.Cluster.Ledger.Intruder) = (old, primary.Server);
+        var intruder = primary.Server.Spawn();
+        await scene.World.UntilAsync(() => intruder.AcceptsConnections, Seconds(3));
+        primary.StartAgent();
+        if (!await scene.World.UntilAsync(() => !intruder.Process.IsAlive, Seconds(3)))
+        {
+            scene.World.Fail($"{primary.Name} keeps running as the primary with less WAL than it had");
+        }
+
+        scene.Cluster.Ledger.Intruder = null;
     }
 
     private static Task ReplaceDiskAsync(Scene scene, DataFiles? files)
